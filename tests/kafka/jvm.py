@@ -13,9 +13,8 @@ POM = HERE / "pom.xml"
 JARS = CACHE / "kafka-tests"
 SHIM = CACHE / "kafka-tests-shim"
 
-# The jars of 4.4.0 lack CreateTopicsRequestTest and AddPartitionsTest. This jar is last, so it adds only such classes.
-OLDER_TESTS = "org.apache.kafka:kafka_2.13:4.3.0:jar:test"
-LIBRARIES = f"{JARS}/lib/*:{JARS}/older/*"
+# The profiles of pom.xml. Each release has its own jars and its own build of the shim.
+RELEASES = ("4.4.0", "4.3.1")
 
 CLASS_TIMEOUT_S = 3600
 # The JVMs are short-lived and mostly wait, so a quick start matters more than the best code.
@@ -37,15 +36,20 @@ def install():
 
 
 def download_jars():
-    maven = ["mvn", "--quiet", "--batch-mode", "--file", POM]
-    command([*maven, "dependency:copy-dependencies", f"-DoutputDirectory={JARS}/lib"])
-    command([*maven, "dependency:copy", f"-Dartifact={OLDER_TESTS}", f"-DoutputDirectory={JARS}/older"])
+    for release in RELEASES:
+        maven = ["mvn", "--quiet", "--batch-mode", "--file", POM, "--activate-profiles", release]
+        command([*maven, "dependency:copy-dependencies", f"-DoutputDirectory={JARS / release}"])
 
 
 def build_shim(sources):
     javac = ["javac", "--release", "17", "-Xlint:all,-processing,-classfile,-path", "-Werror", "-proc:none"]
-    command([*javac, "-d", SHIM / "classes", "-cp", LIBRARIES, *sources])
-    command([*JAVA, "-cp", f"{SHIM}/classes:{LIBRARIES}", "shim.Patches", SHIM / "patched"])
+    for release in RELEASES:
+        command([*javac, "-d", SHIM / release / "classes", "-cp", f"{JARS / release}/*", *sources])
+        command([*JAVA, "-cp", class_path(release), "shim.Patches", release, SHIM / release / "patched"])
+
+
+def class_path(release):
+    return f"{SHIM / release}/patched:{SHIM / release}/classes:{JARS / release}/*"
 
 
 def node_keys():
@@ -74,7 +78,8 @@ def run_class(test_class, method_pattern, results, scratch):
     }
     java = [*JAVA, "--add-opens=java.base/java.lang=ALL-UNNAMED"]
     java += [f"-D{key}={value}" for key, value in properties.items()]
-    java += ["-cp", f"{SHIM}/patched:{SHIM}/classes:{LIBRARIES}", "shim.Runner", test_class, results, method_pattern]
+    java += ["-cp", class_path(test_class.release), "shim.Runner", test_class.full_name, results]
+    java += [f"(?=(?:{test_class.methods})$)(?:{method_pattern})"]
 
     log = results / "jvm.log"
     with log.open("a") as output:

@@ -5,7 +5,23 @@ from pathlib import Path
 
 HERE = Path(__file__).resolve().parent
 KINDS = ("internals", "documented", "undocumented", "fault")
+PASSED = "passed"
+UNEXPLAINED = "no reason"
 ALL_RUNS = "*"
+
+
+@dataclass(frozen=True)
+class PlannedClass:
+    """A line of plan.txt, with the part and the release of its section."""
+
+    part: str
+    release: str
+    full_name: str
+    methods: str = r"\w+"
+
+    @property
+    def name(self):
+        return self.full_name.rpartition(".")[2]
 
 
 @dataclass(frozen=True)
@@ -21,6 +37,10 @@ class Run:
     @property
     def has_passed(self):
         return self.status == "SUCCESSFUL"
+
+    @property
+    def layout(self):
+        return self.name.rpartition("-")[0] or "built by the test"
 
 
 @dataclass(frozen=True)
@@ -42,10 +62,17 @@ def lines_of(path):
 
 
 def read_plan():
-    """The full name of each class, by its simple name."""
-    classes = lines_of(HERE / "plan.txt")
-    plan = {name.rpartition(".")[2]: name for name in classes}
-    assert len(plan) == len(classes), "two classes of plan.txt have the same simple name"
+    """Each class, by its simple name."""
+    plan = {}
+    section = []
+    for line in lines_of(HERE / "plan.txt"):
+        if line.startswith("["):
+            section = line.strip("[]").split()
+            continue
+
+        test_class = PlannedClass(*section, *line.split())
+        assert test_class.name not in plan, f"two classes of plan.txt are named {test_class.name}"
+        plan[test_class.name] = test_class
     return plan
 
 
@@ -57,11 +84,17 @@ def read_runs(folder):
     return [Run(file.stem, *line.split("\t")) for file in sorted(folder.glob("*.tsv")) for line in lines_of(file)]
 
 
+def outcome_of(run, reasons):
+    if run.has_passed:
+        return PASSED
+    return next((reason.kind for reason in reasons if reason.covers(run)), UNEXPLAINED)
+
+
 def mismatches(runs, reasons):
     """Describes each new failure and each stale reason of one class."""
     found = []
     for run in runs:
-        if not run.has_passed and not any(reason.covers(run) for reason in reasons):
+        if outcome_of(run, reasons) == UNEXPLAINED:
             found.append(f"new failure: {run.method} {run.name}: {run.failure}")
 
     for reason in reasons:

@@ -16,12 +16,16 @@ def is_selected(method):
 
 
 @pytest.mark.parametrize("name", PLAN)
-def test_class(name, tmp_path):
+def test_class(name, tmp_path, record_property):
+    test_class = PLAN[name]
     results = (OPTIONS.results or tmp_path) / name
-    jvm.run_class(PLAN[name], OPTIONS.method, results, scratch=tmp_path)
+    jvm.run_class(test_class, OPTIONS.method, results, scratch=tmp_path)
 
     runs = [run for run in outcomes.read_runs(results) if is_selected(run.method)]
     reasons = [reason for reason in REASONS if reason.test_class == name and is_selected(reason.method)]
+    for run in runs:
+        record_property("run", (test_class.part, run.layout, outcomes.outcome_of(run, reasons)))
+
     assert runs, f"no test of {name} ran"
     if mismatches := outcomes.mismatches(runs, reasons):
         pytest.fail("\n".join([*mismatches, f"logs and stack traces: {results}"]), pytrace=False)

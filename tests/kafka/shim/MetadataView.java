@@ -3,8 +3,10 @@ package shim;
 import java.util.Collections;
 import java.util.List;
 import java.util.Properties;
+import java.util.function.Predicate;
 import org.apache.kafka.common.DirectoryId;
 import org.apache.kafka.common.config.ConfigResource;
+import org.apache.kafka.common.message.DescribeClusterRequestData;
 import org.apache.kafka.common.message.DescribeConfigsRequestData;
 import org.apache.kafka.common.message.DescribeConfigsRequestData.DescribeConfigsResource;
 import org.apache.kafka.common.message.MetadataResponseData;
@@ -13,13 +15,17 @@ import org.apache.kafka.common.metadata.PartitionRecord;
 import org.apache.kafka.common.metadata.RegisterBrokerRecord;
 import org.apache.kafka.common.metadata.RegisterBrokerRecord.BrokerEndpoint;
 import org.apache.kafka.common.metadata.TopicRecord;
+import org.apache.kafka.common.requests.DescribeClusterRequest;
+import org.apache.kafka.common.requests.DescribeClusterResponse;
 import org.apache.kafka.common.requests.DescribeConfigsRequest;
 import org.apache.kafka.common.requests.DescribeConfigsResponse;
+import org.apache.kafka.common.requests.DescribeConfigsResponse.ConfigSource;
 import org.apache.kafka.image.MetadataDelta;
 import org.apache.kafka.image.MetadataImage;
 import org.apache.kafka.image.MetadataProvenance;
 import org.apache.kafka.metadata.KRaftMetadataCache;
 import org.apache.kafka.server.common.KRaftVersion;
+import org.apache.kafka.storage.internals.log.LogConfig;
 
 /** The metadata cache of a node, built from its responses to Metadata and DescribeConfigs. */
 final class MetadataView {
@@ -36,28 +42,36 @@ final class MetadataView {
         });
     }
 
+    static LogConfig logConfig(Node node, String topic) {
+        return new LogConfig(settings(node, new ConfigResource(ConfigResource.Type.TOPIC, topic), source -> true));
+    }
+
     private static ConfigResource resource(ConfigResource.Type type, Stub.Call call) {
         return new ConfigResource(type, call.arguments()[0].toString());
     }
 
     /** The values that are set on the resource itself. */
     private static Properties overrides(Node node, ConfigResource resource) {
+        List<String> ownSources = List.of(resource.type() + "_CONFIG", "DYNAMIC_" + resource.type() + "_CONFIG");
+        return settings(node, resource, source -> ownSources.contains(source.name()));
+    }
+
+    private static Properties settings(Node node, ConfigResource resource, Predicate<ConfigSource> isSelected) {
         var wanted = new DescribeConfigsResource()
             .setResourceType(resource.type().id())
             .setResourceName(resource.name())
             .setConfigurationKeys(null);
         var data = new DescribeConfigsRequestData().setResources(List.of(wanted));
-        var response = (DescribeConfigsResponse) node.anyBroker().send(new DescribeConfigsRequest.Builder(data).build());
+        var request = new DescribeConfigsRequest.Builder(data);
+        var response = (DescribeConfigsResponse) node.anyBroker().send(request.build());
 
-        List<String> ownSources = List.of(resource.type() + "_CONFIG", "DYNAMIC_" + resource.type() + "_CONFIG");
-        Properties overrides = new Properties();
+        Properties settings = new Properties();
         for (var entry : response.data().results().get(0).configs()) {
-            String source = DescribeConfigsResponse.ConfigSource.forId(entry.configSource()).name();
-            if (ownSources.contains(source) && entry.value() != null) {
-                overrides.put(entry.name(), entry.value());
+            if (isSelected.test(ConfigSource.forId(entry.configSource())) && entry.value() != null) {
+                settings.put(entry.name(), entry.value());
             }
         }
-        return overrides;
+        return settings;
     }
 
     private static KRaftMetadataCache snapshot(Node node) {
@@ -69,7 +83,7 @@ final class MetadataView {
         MetadataResponseData metadata = node.anyBroker().metadata();
         MetadataDelta delta = new MetadataDelta.Builder().setImage(MetadataImage.EMPTY).build();
         for (Node peer : node.cluster.nodes) {
-            if (peer.isBroker()) {
+            if (peer.isBroker() && isRegistered(peer, node.anyBroker(), metadata)) {
                 delta.replay(registration(peer, metadata));
             }
         }
@@ -80,6 +94,17 @@ final class MetadataView {
         cache.setImage(delta.apply(MetadataProvenance.EMPTY));
         node.lastMetadata = cache;
         return cache;
+    }
+
+    /** Metadata omits fenced brokers. */
+    private static boolean isRegistered(Node broker, Node responder, MetadataResponseData metadata) {
+        if (metadata.brokers().find(broker.id()) != null) {
+            return true;
+        }
+
+        var data = new DescribeClusterRequestData().setIncludeFencedBrokers(true);
+        var response = (DescribeClusterResponse) responder.send(new DescribeClusterRequest.Builder(data).build());
+        return response.data().brokers().find(broker.id()) != null;
     }
 
     private static RegisterBrokerRecord registration(Node broker, MetadataResponseData metadata) {

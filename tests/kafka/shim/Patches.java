@@ -1,9 +1,14 @@
 package shim;
 
 import java.util.List;
+import javassist.CtClass;
 import javassist.expr.MethodCall;
 
-/** All changes to Kafka's classes. Writes the copies into the folder of its argument, which precedes the jars. */
+/**
+ * All changes to Kafka's classes.
+ *
+ * <p>Arguments: the release of the jars, and the folder for the copies, which precedes the jars in the class path.
+ */
 public final class Patches {
     private static final String BROKER = "kafka.server.BrokerServer";
     private static final String CONTROLLER = "kafka.server.ControllerServer";
@@ -20,15 +25,21 @@ public final class Patches {
     private final ClassEditor editor = new ClassEditor();
 
     public static void main(String[] arguments) throws Exception {
+        boolean isOlderRelease = arguments[0].startsWith("4.3.");
+
         Patches patches = new Patches();
         patches.replaceServers();
         patches.replaceWaiting();
         patches.captureCredentials();
-        patches.protectLaterTests();
+        patches.protectLaterTests("org.apache.kafka.common.utils." + (isOlderRelease ? "Exit" : "internals.Exit"));
         patches.disableUnreleasedApis();
-        patches.relaxChecks();
-        patches.linkOlderTests();
-        patches.editor.write(arguments[0]);
+        patches.relaxEquality();
+        if (!isOlderRelease) {
+            patches.replaceRaftClient();
+            patches.skipChecks();
+            patches.hideEventLog();
+        }
+        patches.editor.write(arguments[1]);
     }
 
     private void replaceServers() throws Exception {
@@ -67,6 +78,14 @@ public final class Patches {
             "shim.Waiting.awaitSameTopics(scala.jdk.javaapi.CollectionConverters.asJavaCollection($1));");
     }
 
+    /** The Raft client is a final class, so no stub can replace it. */
+    private void replaceRaftClient() throws Exception {
+        String test = "org.apache.kafka.server.KRaftClusterTest";
+        editor.replaceCalls(test, call -> call.getMethodName().equals("client"), "$_ = null;");
+        editor.replaceCalls(
+            test, call -> call.getMethodName().equals("leaderAndEpoch"), "$_ = shim.ServerView.quorumLeader();");
+    }
+
     /** These reach a Java broker outside its properties. */
     private void captureCredentials() throws Exception {
         editor.prepend(FORMATTER, "setScramArguments", CONTEXT + ".scramCredentials = $1;");
@@ -75,11 +94,10 @@ public final class Patches {
     }
 
     /** A test that ends early leaves threads behind, and a tool can exit. Neither may fail the next test. */
-    private void protectLaterTests() throws Exception {
+    private void protectLaterTests(String exitClass) throws Exception {
         editor.replace("org.apache.kafka.common.test.api.DetectThreadLeak", "of", "return shim.Hooks.noLeaks();");
         editor.replace("kafka.server.QuorumTestHarness$", "verifyNoUnexpectedThreads", "{}");
-        editor.replaceCalls(
-            "org.apache.kafka.common.utils.internals.Exit", Patches::endsJvm, "{ shim.Hooks.refuseExit($1); }");
+        editor.replaceCalls(exitClass, Patches::endsJvm, "{ shim.Hooks.refuseExit($1); }");
     }
 
     /** Kafka's tests enable API versions that no release serves. */
@@ -89,13 +107,18 @@ public final class Patches {
             "org.apache.kafka.common.protocol.ApiKeys", "latestVersion", 0, "return latestVersion(false);");
     }
 
-    /** Each of these checks would end a test before the steps that a client can observe. */
-    private void relaxChecks() throws Exception {
+    private void relaxEquality() throws Exception {
         editor.replace("org.junit.jupiter.api.AssertionUtils", "objectsAreEqual", "return shim.Equality.test($1, $2);");
+    }
 
-        // These read JMX or a quota manager.
+    /** These checks read JMX or a quota manager. Each would end a test before the steps that a client can observe. */
+    private void skipChecks() throws Exception {
         editor.replace("kafka.api.EndToEndAuthorizationTest", "confirmReauthenticationMetrics", "{}");
         editor.replace("kafka.server.ControllerMutationQuotaTest", "waitUserQuota", "Thread.sleep(1000L);");
+
+        String controllers = "org.apache.kafka.server.BootstrapControllersIntegrationTest";
+        editor.replace(controllers, "verifySocketServerMaxConnectionsUpdated", "{}");
+        editor.replace(controllers, "verifySocketServerMaxConnectionCreationRateUpdated", "{}");
 
         String elections = "org.apache.kafka.server.UncleanLeaderElectionTest";
         String unknownCount = "Long.MIN_VALUE";
@@ -103,12 +126,10 @@ public final class Patches {
         editor.replaceCalls(elections, Patches::comparesLongs, "{ if ($2 != " + unknownCount + ") $proceed($$); }");
     }
 
-    /** These tests are compiled against 4.3.0. An interface that they use has since moved to another package. */
-    private void linkOlderTests() throws Exception {
-        String before = "org.apache.kafka.common.utils.ImplicitLinkedHashCollection$Element";
-        String after = "org.apache.kafka.common.utils.internals.ImplicitLinkedHashCollection$Element";
-        editor.edit("kafka.server.CreateTopicsRequestTest").replaceClassName(before, after);
-        editor.edit("kafka.server.AbstractCreateTopicsRequestTest").replaceClassName(before, after);
+    /** These tests compare the list of all topics before they check the result of a reset. */
+    private void hideEventLog() throws Exception {
+        CtClass test = editor.edit("org.apache.kafka.tools.ResetIntegrationTest");
+        test.getDeclaredMethod("getAllTopics").insertAfter("$_ = shim.Hooks.withoutEventLog($_);");
     }
 
     private static boolean endsJvm(MethodCall call) {

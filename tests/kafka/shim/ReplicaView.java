@@ -74,6 +74,7 @@ record ReplicaView(Node node, TopicPartition id, MetadataResponsePartition state
 
     private UnifiedLog log() {
         return Stub.of(UnifiedLog.class, call -> switch (call.name()) {
+            case "config" -> MetadataView.logConfig(node, id.topic());
             case "dir" -> new File(logDirectory().orElseThrow(call::unsupported), id.toString());
             case "parentDir" -> logDirectory().orElseThrow(call::unsupported).getPath();
             case "logStartOffset" -> offset(asReplica(), ListOffsetsRequest.EARLIEST_TIMESTAMP);

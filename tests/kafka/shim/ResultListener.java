@@ -9,52 +9,65 @@ import java.util.List;
 import java.util.Map;
 import org.apache.kafka.common.utils.Utils;
 import org.junit.platform.engine.TestExecutionResult;
+import org.junit.platform.engine.support.descriptor.MethodSource;
 import org.junit.platform.launcher.TestExecutionListener;
 import org.junit.platform.launcher.TestIdentifier;
 
-/** Collects a line for each run of one test method: its name, its status, the shim's notes and the failure. */
+/** Collects a line for each run of some test methods: its name, its status, the shim's notes and the failure. */
 final class ResultListener implements TestExecutionListener {
     private static final int MESSAGE_LENGTH_MAX = 600;
 
     private final TestContext context;
-    private final List<String> lines = new ArrayList<>();
-    private final Map<String, Integer> runsByLayout = new HashMap<>();
+    private final Map<String, List<String>> linesByMethod = new HashMap<>();
 
-    ResultListener(TestContext context) {
+    ResultListener(TestContext context, List<MethodSource> methods) {
         this.context = context;
+        methods.forEach(method -> linesByMethod.put(method.getMethodName(), new ArrayList<>()));
     }
 
-    List<String> lines() {
-        return lines;
+    List<String> lines(MethodSource method) {
+        return linesByMethod.get(method.getMethodName());
     }
 
     @Override
     public void executionFinished(TestIdentifier test, TestExecutionResult result) {
-        Throwable failure = result.getThrowable().orElse(null);
         // A class or a template counts only if its own setup fails.
-        if (!test.isTest() && failure == null) {
+        if (!test.isTest() && result.getThrowable().isEmpty()) {
             return;
         }
 
-        String run = nextRunName(test);
-        String notes = String.join("; ", context.notes);
+        if (test.getSource().orElse(null) instanceof MethodSource method) {
+            addRun(method.getMethodName(), test, result);
+        } else {
+            linesByMethod.keySet().forEach(method -> addRun(method, test, result));
+        }
         context.notes.clear();
+    }
+
+    private void addRun(String method, TestIdentifier test, TestExecutionResult result) {
+        List<String> lines = linesByMethod.get(method);
+        Throwable failure = result.getThrowable().orElse(null);
+        String run = nextRunName(test, lines);
+        String notes = String.join("; ", context.notes);
         lines.add(String.join("\t", run, result.getStatus().name(), notes, summary(failure)));
 
         if (failure != null) {
-            writeStackTrace(run, failure);
+            writeStackTrace(method + "-" + run, test, failure);
         }
     }
 
     /** Kafka keeps the layouts of a test in a hash set, so JUnit's own numbers differ between JVMs. */
-    private String nextRunName(TestIdentifier test) {
-        String prefix = "";
-        if (test.getDisplayName().contains("Type=Raft-Isolated")) {
-            prefix = "separate-";
-        } else if (test.getDisplayName().contains("Type=Raft-Combined")) {
-            prefix = "combined-";
+    private static String nextRunName(TestIdentifier test, List<String> earlierLines) {
+        String prefix = layoutPrefix(test.getDisplayName());
+        long earlierRuns = earlierLines.stream().filter(line -> line.startsWith(prefix)).count();
+        return prefix + (earlierRuns + 1);
+    }
+
+    private static String layoutPrefix(String displayName) {
+        if (displayName.contains("Type=Raft-Isolated")) {
+            return "separate-";
         }
-        return prefix + runsByLayout.merge(prefix, 1, Integer::sum);
+        return displayName.contains("Type=Raft-Combined") ? "combined-" : "";
     }
 
     private static String summary(Throwable failure) {
@@ -67,9 +80,10 @@ final class ResultListener implements TestExecutionListener {
         return String.join(" <- ", causes);
     }
 
-    private void writeStackTrace(String run, Throwable failure) {
+    private void writeStackTrace(String name, TestIdentifier test, Throwable failure) {
+        String text = test.getDisplayName() + "\n" + Utils.stackTrace(failure);
         try {
-            Files.writeString(context.folder.resolve(run + ".trace"), Utils.stackTrace(failure));
+            Files.writeString(context.folder.resolve(name + ".trace"), text);
         } catch (IOException error) {
             throw new UncheckedIOException(error);
         }

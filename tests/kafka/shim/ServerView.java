@@ -2,6 +2,7 @@ package shim;
 
 import java.util.HashMap;
 import java.util.Map;
+import java.util.OptionalInt;
 import java.util.Properties;
 import java.util.concurrent.CompletableFuture;
 import kafka.coordinator.transaction.TransactionCoordinator;
@@ -14,6 +15,7 @@ import org.apache.kafka.common.requests.DescribeQuorumRequest;
 import org.apache.kafka.common.requests.DescribeQuorumResponse;
 import org.apache.kafka.controller.Controller;
 import org.apache.kafka.coordinator.group.GroupCoordinator;
+import org.apache.kafka.raft.LeaderAndEpoch;
 import org.apache.kafka.server.BrokerLifecycleManager;
 
 /** The parts of a Java server that tests read to wait for a state. Each is answered by requests to the node. */
@@ -32,6 +34,11 @@ public final class ServerView {
             case "logManager" -> ReplicaView.logManager(node);
             default -> throw new InternalsNeeded(getter);
         };
+    }
+
+    /** For tests that have one cluster. */
+    public static LeaderAndEpoch quorumLeader() {
+        return quorumLeader(TestContext.current().anyNode().anyBroker());
     }
 
     private static SocketServer socketServer(Node node) {
@@ -60,7 +67,7 @@ public final class ServerView {
             case "findAllTopicIds" -> CompletableFuture.completedFuture(topicIds(node));
             // The start of each broker has already waited.
             case "waitForReadyBrokers" -> CompletableFuture.completedFuture(null);
-            case "isActive" -> quorumLeader(node) == node.id();
+            case "isActive" -> quorumLeader(node.anyBroker()).isLeader(node.id());
             default -> throw call.unsupported();
         });
     }
@@ -81,10 +88,13 @@ public final class ServerView {
         return ids;
     }
 
-    private static int quorumLeader(Node node) {
+    private static LeaderAndEpoch quorumLeader(Node broker) {
         var data = DescribeQuorumRequest.singletonRequest(new TopicPartition("__cluster_metadata", 0));
-        var response = (DescribeQuorumResponse) node.anyBroker().send(new DescribeQuorumRequest.Builder(data).build());
-        return response.data().topics().get(0).partitions().get(0).leaderId();
+        var response = (DescribeQuorumResponse) broker.send(new DescribeQuorumRequest.Builder(data).build());
+
+        var quorum = response.data().topics().get(0).partitions().get(0);
+        OptionalInt leader = quorum.leaderId() >= 0 ? OptionalInt.of(quorum.leaderId()) : OptionalInt.empty();
+        return new LeaderAndEpoch(leader, quorum.leaderEpoch());
     }
 
     /** Tests ask a coordinator for the settings with which they create its internal topic. */

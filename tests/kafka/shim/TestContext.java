@@ -50,6 +50,10 @@ public final class TestContext {
         return nodes.computeIfAbsent(server, key -> cluster.add(new Node(server, cluster, this)));
     }
 
+    Node anyNode() {
+        return nodes.values().iterator().next();
+    }
+
     /** A test that fails in its setup does not stop its nodes. */
     void end() throws IOException, InterruptedException {
         for (Node node : nodes.values()) {
