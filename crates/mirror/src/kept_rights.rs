@@ -66,25 +66,25 @@ impl TopicUsers {
 }
 
 impl LocalRights<'_> {
-    /// What the users of `topics` need for them, when no user is declared. `copies` are the topics that stay copies.
+    /// All entries of `topics`, and what their users need for them, when no user is declared. `copies` are the topics
+    /// that stay copies.
     #[must_use]
     pub fn of_topics(&self, topics: &BTreeSet<String>, copies: &BTreeSet<String>) -> KeptRights {
         let users = self.users_of(topics);
         let mut kept = KeptRights::default();
-        if users.named.is_empty() && !users.is_everyone {
-            return kept;
-        }
 
         let wide_roles = self.roles_with_other_rights(copies);
         let mut of_users = Vec::new();
         for acl in self.acls {
-            // A denial of the topic can limit the grant of any group of users.
-            let denies_topic = acl.permission == Permission::Deny && acl.resource_type == Topic;
-            let is_affected = |principal: &str| denies_topic || users.contains(principal);
+            // A denial of the topic can limit a grant that follows the source. If resources without entries are open,
+            // each entry also closes the topic to other users.
+            let is_of_topic = covers(acl, Topic, topics);
+            let is_affected = |principal: &str| is_of_topic || users.contains(principal);
             let needed = needed_for_topics(acl, topics);
 
             let Some(role) = role_of(acl) else {
-                let applies = is_affected(&acl.principal) || &*acl.principal == EVERY_USER;
+                let is_of_any_user = &*acl.principal == EVERY_USER && !users.named.is_empty();
+                let applies = is_affected(&acl.principal) || is_of_any_user;
                 if applies && self.copied_acls.contains(acl) {
                     kept.acls.extend(needed);
                     of_users.extend(users.named.contains(&*acl.principal).then_some(acl));
@@ -97,6 +97,10 @@ impl LocalRights<'_> {
             let memberships: Vec<_> = members.iter().map(|member| entry(role, member)).collect();
             let can_change = self.copied_acls.contains(acl)
                 || memberships.iter().any(|member| self.copied_roles.contains(member));
+            if members.is_empty() && is_of_topic && can_change {
+                kept.acls.extend(needed);
+                continue;
+            }
             if members.is_empty() || !can_change {
                 continue;
             }
@@ -122,14 +126,24 @@ impl LocalRights<'_> {
         kept
     }
 
-    /// The rights of a declared application.
+    /// The rights of a declared application, and all entries of its topics. `copies` are the topics that are copies now.
     ///
     /// The entries for all users, and those of roles with other members, still follow the source. So the users get their
     /// own entries for what these allow in the topics and groups that move.
     #[must_use]
-    pub fn of_application(&self, application: &Application) -> KeptRights {
+    pub fn of_application(
+        &self,
+        application: &Application,
+        copies: &BTreeSet<String>,
+    ) -> KeptRights {
+        // A topic that has moved earlier must not keep what the source has granted since.
+        let moving = &application.topics & copies;
+        let mut kept = self.of_topics(&moving, &(copies - &moving));
+        // The groups and transactional IDs of other users move with these users.
+        kept.acls.retain(|acl| acl.resource_type == Topic);
+        kept.following.clear();
+
         let principals = &application.principals;
-        let mut kept = KeptRights::default();
         for acl in self.acls.iter().filter(|acl| self.copied_acls.contains(*acl)) {
             if principals.has_acl(acl) {
                 kept.acls.insert(acl.clone());
@@ -147,14 +161,15 @@ impl LocalRights<'_> {
             }
 
             let names_topic = !names_all(acl) && covers(acl, Topic, &application.topics);
-            if acl.permission == Permission::Allow && (!sharing.is_empty() || names_topic) {
+            let follows = acl.permission == Permission::Allow && !kept.acls.contains(acl);
+            if follows && (!sharing.is_empty() || names_topic) {
                 kept.following.insert(acl.clone());
             }
         }
 
         let is_own_member =
             |entry: &&RoleEntry| entry.member.is_some() && principals.has_role_entry(entry);
-        kept.members = self.copied_roles.iter().filter(is_own_member).cloned().collect();
+        kept.members.extend(self.copied_roles.iter().filter(is_own_member).cloned());
         kept
     }
 

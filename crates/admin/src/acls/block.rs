@@ -52,15 +52,17 @@ pub fn entries(principal: &str) -> Vec<Acl> {
 /// A denial that exists already must outlast the block. Entries have no field for that, so a note records it.
 #[must_use]
 pub fn to_add(principal: &str, existing: &[Acl]) -> Vec<Acl> {
-    if is_blocked(principal, existing) {
-        return Vec::new();
+    // A denial that exists can be the copy of a mirror, which would end with that of the source. Adding it makes it local.
+    let mut added = entries(principal);
+    if !is_blocked(principal, existing) {
+        let notes: Vec<Acl> =
+            added.iter().filter(|denial| existing.contains(denial)).map(note_of).collect();
+        added.extend(notes);
     }
-    let denial_or_note =
-        |denial| if existing.contains(&denial) { note_of(&denial) } else { denial };
-    entries(principal).into_iter().map(denial_or_note).collect()
+    added
 }
 
-/// The entries that [`to_add`] has added.
+/// The entries that [`to_add`] has added, without the denials that were there before.
 #[must_use]
 pub fn to_remove(principal: &str, existing: &[Acl]) -> Vec<Acl> {
     let note_or_denial =

@@ -55,7 +55,11 @@ pub(super) async fn block(context: &Context, args: &BlockArgs) -> Result<()> {
     }
 
     let entries = block::to_add(user.as_str(), &existing);
-    if entries.is_empty() {
+    if block::is_blocked(user.as_str(), &existing) {
+        if !args.options.dry_run {
+            context.confirm_change(&format!("Block user {name}."), args.options.yes)?;
+            require_all(acls::add(&client, entries).await?)?;
+        }
         return context.output.message(&format!("User {name} is blocked already.\n"));
     }
 

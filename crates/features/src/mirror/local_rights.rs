@@ -34,6 +34,11 @@ pub(super) fn declarations(image: &MetadataImage, mirror: &Mirror) -> Declaratio
     }
 }
 
+/// The topics that still follow the source.
+pub(super) fn copies(image: &MetadataImage, mirror: &Mirror) -> BTreeSet<String> {
+    topic_names(image, mirror, |state| state == MirrorState::Copying)
+}
+
 fn topic_names(
     image: &MetadataImage,
     mirror: &Mirror,
@@ -76,7 +81,7 @@ pub(super) fn of_topics(
     if !follows_rights(mirror) {
         return KeptRights::default();
     }
-    let copies = &topic_names(image, mirror, |state| state == MirrorState::Copying) - topics;
+    let copies = &copies(image, mirror) - topics;
     with_rights(core, image, mirror, |rights| rights.of_topics(topics, &copies))
 }
 

@@ -1,5 +1,7 @@
 //! Tests of the rights that a cutover makes local.
 
+mod cleanups;
+
 use proptest::prelude::*;
 
 use super::*;
@@ -120,17 +122,23 @@ fn a_moved_user_gets_its_own_entries_for_those_that_it_shares() {
 
     let (kept, roles) = with_copies(&copied, &members, |rights| {
         let roles = rights.own_roles(&application.principals, &MovedPrincipals::default());
-        (rights.of_application(&application), roles)
+        (rights.of_application(&application, &names(&["orders", "prices"])), roles)
     });
 
     let expected = [
         "allow User:ann Read Topic prices",
         "allow User:ann All Topic orders",
         "allow User:ann Read Group billing",
+        "allow Role:team All Topic orders",
+        "allow User:bob Read Topic orders",
     ];
     assert_eq!(kept.acls, acls(&expected));
-    assert_eq!(kept.members, [entry("own", "User:ann"), entry("team", "User:ann")].into());
-    assert!(kept.following.contains(&acl("allow User:bob Read Topic orders")));
+    let members = [("own", "User:ann"), ("team", "User:ann"), ("team", "User:bob")];
+    assert_eq!(kept.members, members.map(|(role, member)| entry(role, member)).into());
+    assert_eq!(
+        kept.following,
+        acls(&["allow Role:team All Topic ord*", "allow User:* Read Group *"])
+    );
     assert_eq!(roles, ["Role:own"]);
 }
 

@@ -275,3 +275,28 @@ fn the_check_names_mechanisms_and_settings_that_clients_would_miss() {
     let report = local.run(&check);
     assert!(!report.contains("SCRAM") && !report.contains("message.max.bytes"), "{report}");
 }
+
+#[test]
+fn the_entries_of_a_moved_topic_and_a_block_outlast_the_cleanup_of_the_source() {
+    let (source, local) = start_pair("move-denial");
+    source.run("produce salaries 1 && chronik acl grant analyst read 'topic:*'");
+    source.run(
+        "acl grant analyst read topic:salaries --deny && chronik acl grant hr write topic:salaries",
+    );
+    source.run("acl grant '*' describe topic:salaries && chronik user block thief --yes");
+    local.run("mirror create old --from source");
+    wait_for_rights(&source, &local, "first-marker");
+
+    local.retry_until("mirror move old --user hr --topic salaries --dry-run", "No obstacle");
+    local.run("mirror move old --user hr --topic salaries --yes");
+    local.expect("user block thief --yes", 0, "blocked already");
+    source.run(
+        "acl revoke analyst --deny && chronik acl revoke '*' && chronik user unblock thief --yes",
+    );
+    wait_for_rights(&source, &local, "second-marker");
+
+    assert!(local.allows("analyst read topic:other"));
+    assert!(!local.allows("analyst read topic:salaries"));
+    assert!(local.allows("anyone describe topic:salaries"));
+    local.expect("user block thief --dry-run", 0, "blocked already");
+}

@@ -198,10 +198,11 @@ impl Command<'_> {
         mirror: &Mirror,
         application: &Application,
     ) -> KeptRights {
-        match local_rights::follows_rights(mirror) {
-            true => self.decide(image, mirror, |rights| rights.of_application(application)),
-            false => KeptRights::default(),
+        if !local_rights::follows_rights(mirror) {
+            return KeptRights::default();
         }
+        let copies = local_rights::copies(image, mirror);
+        self.decide(image, mirror, |rights| rights.of_application(application, &copies))
     }
 
     /// Refuses a misspelled name, because the real user would lose its rights with the cleanup of the source. Returns a
@@ -248,15 +249,19 @@ impl Command<'_> {
         Err(ApiError::new(ErrorCode::PolicyViolation, format!("{fact} {remedy}")))
     }
 
-    /// Creates the new entries, and stores the names. The controller makes the existing rights local.
+    /// Makes the kept rights local, and stores the names. With the names, the controller makes their existing rights local.
     async fn declare(
         &self,
         image: &MetadataImage,
         application: Application,
         kept: &KeptRights,
     ) -> Result<(), ApiError> {
-        let acls = kept.acls.iter().filter(|acl| !image.acls().contains(acl)).cloned().collect();
-        self.keep(&KeptRights { acls, ..KeptRights::default() }).await?;
+        let mut others = kept.clone();
+        others
+            .acls
+            .retain(|acl| !(application.principals.has_acl(acl) && image.acls().contains(acl)));
+        others.members.retain(|member| !application.principals.has_role_entry(member));
+        self.keep(&others).await?;
 
         let principals = Vec::from_iter(application.principals.0);
         let groups = Vec::from_iter(application.groups);
