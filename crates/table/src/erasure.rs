@@ -5,6 +5,7 @@ use std::ops::Range;
 
 use chronik_schema::typed::Datum;
 use chronik_schema::typed::exact::Exact;
+use serde_json::Value;
 
 use crate::columns::{Column, Kind, id};
 use crate::parquet_file::{SearchedValue, Selection, Stored};
@@ -58,7 +59,8 @@ struct Comparison {
 pub struct Filter {
     /// For each condition, the comparisons of which one must hold.
     conditions: Vec<Vec<Comparison>>,
-    /// The search for the values of the conditions in all columns with text. A field can have another spelling, or be inside JSON or an error row.
+    /// The search for the values of the conditions in all columns with text. A field can have another spelling, or be
+    /// in a key, a header, JSON or an error row.
     in_any_text: Vec<Vec<Comparison>>,
 }
 
@@ -81,7 +83,9 @@ impl Filter {
             return Err(FilterError::Empty);
         }
 
-        let text_ids: Vec<i32> = columns.text_ids().into_iter().chain([id::VALUE]).collect();
+        let of_record =
+            [id::KEY, id::KEY_JSON, id::HEADER_KEY, id::HEADER_VALUE, id::VALUE, id::ERROR];
+        let text_ids: Vec<i32> = columns.text_ids().into_iter().chain(of_record).collect();
         let mut filter = Self { conditions: Vec::new(), in_any_text: Vec::new() };
         for condition in conditions {
             match *condition {
@@ -90,16 +94,20 @@ impl Filter {
                         .into_iter()
                         .map(|wanted| Comparison { column_id: id::KEY, wanted });
                     let as_json = json_forms(key)
+                        .into_iter()
                         .map(|wanted| Comparison { column_id: id::KEY_JSON, wanted });
                     filter.conditions.push(as_bytes.chain(as_json).collect());
+                    filter.in_any_text.push(occurrences(&text_ids, key));
                 }
                 Condition::Column { path, value } => {
                     filter.conditions.push(comparisons(columns, path, value)?);
-                    let contains = |column_id| Comparison {
-                        column_id,
-                        wanted: SearchedValue::Part(value.into()),
-                    };
-                    filter.in_any_text.push(text_ids.iter().copied().map(contains).collect());
+                    // The place of a row is no data of a person, and its digits occur everywhere.
+                    let is_place = ["_kafka_partition", "_kafka_offset"].contains(&path);
+                    filter.in_any_text.push(if is_place {
+                        Vec::new()
+                    } else {
+                        occurrences(&text_ids, value)
+                    });
                 }
             }
         }
@@ -130,6 +138,13 @@ impl Filter {
         })?;
         Ok(Found { positions, last_offsets, possible_rows })
     }
+}
+
+/// The comparisons that find a text anywhere in these columns.
+fn occurrences(column_ids: &[i32], text: &str) -> Vec<Comparison> {
+    let forms = [SearchedValue::Part(text.into()), SearchedValue::EscapedPart(text.to_owned())];
+    let in_column = |&column_id: &i32| forms.clone().map(|wanted| Comparison { column_id, wanted });
+    column_ids.iter().flat_map(in_column).collect()
 }
 
 fn rows_with_all(file: &Stored, conditions: &[Vec<Comparison>]) -> Result<BTreeSet<u64>> {
@@ -167,7 +182,7 @@ fn comparisons(columns: &Columns, path: &str, value: &str) -> Result<Vec<Compari
 fn forms(kind: &Kind, text: &str) -> Vec<SearchedValue> {
     let number = Exact::parse(text);
     let form = match (kind, Datum::parse_time(text)) {
-        (Kind::Json, _) => return json_forms(text).into(),
+        (Kind::Json, _) => return json_forms(text),
         (Kind::String | Kind::Binary, _) => Some(SearchedValue::Bytes(text.into())),
         (Kind::Boolean, _) => text.parse().ok().map(SearchedValue::Boolean),
         (Kind::Int | Kind::Long, _) => {
@@ -197,11 +212,35 @@ fn key_forms(text: &str) -> Vec<SearchedValue> {
     let is_text =
         |bytes: &[u8]| str::from_utf8(bytes).is_ok_and(|text| !text.contains(char::is_control));
     let numbers = long.into_iter().chain(integer).filter(|bytes| !is_text(bytes));
-    [text.into()].into_iter().chain(numbers).map(SearchedValue::Bytes).collect()
+    let mut forms: Vec<_> =
+        [text.into()].into_iter().chain(numbers).map(SearchedValue::Bytes).collect();
+
+    // A key without a schema can be JSON too. For a number or a string, its text is the only form.
+    let json =
+        serde_json::from_str::<Value>(text).ok().filter(|json| json.is_object() || json.is_array());
+    forms.extend(json.filter(has_exact_numbers).map(SearchedValue::Json));
+    forms
 }
 
 /// The text as JSON itself, and as a string in JSON.
-fn json_forms(text: &str) -> [SearchedValue; 2] {
-    let quoted = serde_json::Value::from(text).to_string();
-    [SearchedValue::Bytes(text.into()), SearchedValue::Bytes(quoted.into())]
+fn json_forms(text: &str) -> Vec<SearchedValue> {
+    let mut forms = vec![SearchedValue::Bytes(text.into()), SearchedValue::Json(Value::from(text))];
+    forms
+        .extend(serde_json::from_str(text).ok().filter(has_exact_numbers).map(SearchedValue::Json));
+    forms
+}
+
+/// Whether no number was rounded. Two long IDs could otherwise be equal, and the row of another person would be erased.
+fn has_exact_numbers(json: &Value) -> bool {
+    /// From here on, a double cannot hold each integer.
+    const EXACT_MAX: f64 = 9_007_199_254_740_992.0;
+
+    match json {
+        Value::Number(number) => {
+            !number.is_f64() || number.as_f64().is_some_and(|it| it.abs() < EXACT_MAX)
+        }
+        Value::Array(items) => items.iter().all(has_exact_numbers),
+        Value::Object(fields) => fields.values().all(has_exact_numbers),
+        Value::Null | Value::Bool(_) | Value::String(_) => true,
+    }
 }

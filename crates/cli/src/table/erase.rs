@@ -50,6 +50,8 @@ struct Report<'a> {
     snapshots_end_ms: i64,
     /// The partitions that can still have the records; `None` if that is unknown.
     partitions_with_records: Option<Vec<i32>>,
+    /// The offsets that the table cannot read before an open transaction ends; `None` if that is unknown.
+    offsets_behind_transactions: Option<i64>,
 }
 
 pub(super) async fn run(context: &Context, client: &Client, args: &EraseArgs) -> Result<()> {
@@ -60,6 +62,11 @@ pub(super) async fn run(context: &Context, client: &Client, args: &EraseArgs) ->
     if state == "running" {
         super::wait_until_current(client, name, SYNC_WAIT).await?;
     }
+
+    // Read before the search: a transaction that ends meanwhile adds rows that the search can miss.
+    let behind = tokio::time::timeout(LOOKUP_TIMEOUT, offsets_behind_transactions(client, name));
+    let offsets_behind_transactions =
+        if state == "no-topic" { Some(0) } else { behind.await.ok().flatten() };
 
     let rows = RowSelection { name, key: args.key.as_deref(), values: &args.conditions };
     let erase = async |what, validate_only| {
@@ -86,6 +93,7 @@ pub(super) async fn run(context: &Context, client: &Client, args: &EraseArgs) ->
         rows: erasure.rows,
         files: erasure.files,
         possible_rows: erasure.possible_rows,
+        offsets_behind_transactions,
         snapshots_end_ms: context.now().0.saturating_add(erasure.history_ms),
         partitions_with_records: if state == "no-topic" {
             Some(Vec::new())
@@ -95,6 +103,18 @@ pub(super) async fn run(context: &Context, client: &Client, args: &EraseArgs) ->
     };
     warn(&warnings(&report, &state));
     context.output.object(&report, || text(&report, erases, &TimeFormat::new(context.now())))
+}
+
+/// `None` if a partition does not respond.
+async fn offsets_behind_transactions(client: &Client, name: &str) -> Option<i64> {
+    let metadata = client.metadata(Topics::Named(&[name])).await.ok()?;
+    let partitions = extent::partitions(metadata.topic(name)?);
+    // In this order, a record that arrives between both requests does not count.
+    let all = extent::read(client, &partitions, Isolation::ReadUncommitted).await.ok()?;
+    let decided = extent::read(client, &partitions, Isolation::ReadCommitted).await.ok()?;
+
+    let behind = |partition| Some((all.get(partition)?.end? - decided.get(partition)?.end?).max(0));
+    partitions.iter().map(behind).sum()
 }
 
 /// `None` if a partition does not respond.
@@ -117,10 +137,25 @@ async fn partitions_with_records(
 
 fn warnings(report: &Report<'_>, state: &str) -> Vec<String> {
     let mut warnings = Vec::new();
+    if report.rows == 0 {
+        warnings.push(
+            "no row matches, so nothing is erased. Check the spelling of the values with a query."
+                .to_owned(),
+        );
+    }
+    match report.offsets_behind_transactions {
+        Some(0) => {}
+        Some(offsets) => warnings.push(format!(
+            "the table has not read {} behind an open transaction, which can add such rows. Repeat the command when \
+             the transaction has ended; `chronik transaction list` shows it.",
+            plural(offsets as usize, "offset")
+        )),
+        None => warnings.push("it is unknown whether records behind an open transaction can add such rows.".to_owned()),
+    }
     if report.possible_rows > 0 {
         warnings.push(format!(
-            "the text of the values also occurs in {}: in another column, inside JSON, or in _kafka_value. Find \
-             them with a query, and erase them by their key, or by _kafka_partition and _kafka_offset.",
+            "the text of the values also occurs in {}: in a key, a header, another column, inside JSON, or in \
+             _kafka_value. Find them with a query, and erase them by their key, or by _kafka_partition and _kafka_offset.",
             plural(report.possible_rows as usize, "other row")
         ));
     }

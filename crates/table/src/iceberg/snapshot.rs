@@ -1,12 +1,13 @@
 //! A new snapshot: its manifests, their list, and its summary.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use bytes::Bytes;
 
 use super::{Changes, Content, DataFile, Manifest, State, manifest};
 use crate::names::{FileType, Namer};
+use crate::partitions::Partition;
 use crate::{Result, TableFormat};
 
 /// This many manifests of one size class are merged.
@@ -52,8 +53,17 @@ impl State {
             in_manifests(&added).chain(in_manifests(&kept)).map(|entries| (entries, Vec::new()));
         // Release 0.11.0 would take the entry of a removed file for a live one.
         let lists_removed = namer.format >= TableFormat::V2 && !changes.is_erasure;
-        let listed = if lists_removed { &removed[..] } else { &[] };
-        let of_removed = in_manifests(listed).map(|removed| (Vec::new(), removed));
+        // The value of a partition can be that of a person too, so it is named only while another file has it.
+        let untouched = self.manifests.iter().flat_map(|manifest| &manifest.entries);
+        let in_use: BTreeSet<_> =
+            untouched.chain(&added).chain(&kept).map(|file| &file.partition).collect();
+        let may_be_named = |file: &&DataFile| {
+            matches!(file.partition, None | Some(Partition::Time(_)))
+                || in_use.contains(&file.partition)
+        };
+        let listed: Vec<DataFile> =
+            removed.iter().filter(|_| lists_removed).filter(may_be_named).cloned().collect();
+        let of_removed = in_manifests(&listed).map(|removed| (Vec::new(), removed));
 
         let mut files = Vec::new();
         for (entries, removed) in live.chain(of_removed) {

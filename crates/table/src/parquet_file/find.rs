@@ -20,6 +20,10 @@ pub(crate) enum SearchedValue {
     Bytes(Vec<u8>),
     /// Any bytes that contain these.
     Part(Vec<u8>),
+    /// Any JSON text with this value, whatever its spaces, escapes and order of fields.
+    Json(serde_json::Value),
+    /// Any JSON text with a string that contains this text, once its escapes are read.
+    EscapedPart(String),
 }
 
 impl Stored {
@@ -57,6 +61,15 @@ impl Stored {
                     value.data().windows(part.len()).any(|window| window == part)
                 })
             }
+            (Physical::BYTE_ARRAY, SearchedValue::Json(json)) => {
+                self.find::<ByteArrayType>(leaf, |value| {
+                    serde_json::from_slice::<serde_json::Value>(value.data())
+                        .is_ok_and(|stored| stored == *json)
+                })
+            }
+            (Physical::BYTE_ARRAY, SearchedValue::EscapedPart(part)) if !part.is_empty() => {
+                self.find::<ByteArrayType>(leaf, |value| has_escaped(value.data(), part))
+            }
             _ => Ok(Vec::new()),
         }
     }
@@ -85,6 +98,46 @@ impl Stored {
         }
         Ok(found)
     }
+}
+
+/// Whether a string of JSON in `bytes` contains `part`. The JSON can be malformed, as in an error row, or be a string
+/// in other JSON.
+fn has_escaped(bytes: &[u8], part: &str) -> bool {
+    /// Each level of JSON in JSON doubles the backslashes.
+    const LEVELS_MAX: usize = 4;
+
+    let mut text = String::from_utf8_lossy(bytes).into_owned();
+    for _ in 0..LEVELS_MAX {
+        if !text.contains('\\') {
+            return false;
+        }
+        text = unescaped(&text);
+        if text.contains(part) {
+            return true;
+        }
+    }
+    false
+}
+
+/// The text with each escape of JSON replaced by its character.
+fn unescaped(text: &str) -> String {
+    let mut plain = String::with_capacity(text.len());
+    let mut rest = text;
+    while let Some(at) = rest.find('\\') {
+        let (before, escaped) = rest.split_at(at);
+        plain.push_str(before);
+
+        // An escape has two characters, or six, or twelve as a surrogate pair.
+        let read = |length: usize| {
+            let decoded: String =
+                serde_json::from_str(&format!("\"{}\"", escaped.get(..length)?)).ok()?;
+            Some((decoded, length))
+        };
+        let (decoded, length) = [2, 6, 12].into_iter().find_map(read).unwrap_or((String::new(), 1));
+        plain.push_str(&decoded);
+        rest = escaped.get(length..).unwrap_or_default();
+    }
+    plain + rest
 }
 
 fn from_big_endian(bytes: &[u8]) -> i128 {

@@ -37,8 +37,16 @@ fn a_value_is_found_in_each_column_of_its_field() {
 
 #[test]
 fn the_entry_of_a_removed_file_has_none_of_its_values() {
+    for partition_by in ["day", "identity(mail)"] {
+        check_removal_of_the_only_file(partition_by);
+    }
+}
+
+fn check_removal_of_the_only_file(partition_by: &str) {
     let mut table = Table::new(TableMode::Append);
+    table.pointer.partition_by = partition_by.to_owned();
     table.add(&[r#"{"mail":"ann@example.com"}"#]);
+    assert!(table.state().data_files()[0].0.partition.is_some());
     let before = table.store.clone();
 
     let state = table.state();
