@@ -3,6 +3,7 @@
 use std::{collections::BTreeMap, fmt, str::FromStr};
 
 use chronik_client::{Client, Rejection, Topics};
+use chronik_config_keys::{ConfigKey, THROTTLES, broker_key};
 use chronik_protocol::messages::{
     DescribeConfigsRequest, DescribeConfigsResource, DescribeConfigsResourceResult,
     IncrementalAlterConfigsAlterableConfig, IncrementalAlterConfigsRequest,
@@ -198,11 +199,29 @@ pub async fn describe(
         let check = Rejection::check(found.error_code, found.error_message.as_deref());
         described.push(check.map(|()| {
             let mut settings: Vec<_> = found.configs.iter().map(Setting::new).collect();
+            if matches!(target, Target::Broker(_)) && keys.is_none() {
+                settings.extend(unset_throttles(&settings));
+            }
             settings.sort_by(|a, b| a.key.cmp(&b.key));
             settings
         }));
     }
     Ok(described)
+}
+
+/// The defaults of the throttles that a broker has not listed.
+fn unset_throttles(listed: &[Setting]) -> Vec<Setting> {
+    let unset =
+        THROTTLES.into_iter().filter(|name| listed.iter().all(|setting| setting.key != *name));
+    let with_default = |key: &ConfigKey| Setting {
+        key: key.name.to_owned(),
+        value: key.default.map(str::to_owned),
+        default: key.default.map(str::to_owned),
+        source: source(DEFAULT),
+        read_only: false,
+        documentation: Some(key.doc.to_owned()),
+    };
+    unset.filter_map(broker_key).map(with_default).collect()
 }
 
 /// Requests the configuration of one object, with documentation.

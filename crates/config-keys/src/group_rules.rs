@@ -38,7 +38,12 @@ pub fn validate_group_configs(layers: &Layers<'_>, changed: &ConfigMap) -> Resul
         let value = key.parse(text).map_err(|error| error.to_string())?;
         match (value, layers.bounds(name)) {
             (Value::Number(number), Some((min, max))) if !(min..=max).contains(&number) => {
-                return Err(format!("{name} must be in the range {min} to {max} inclusive."));
+                let has_min =
+                    crate::group::bounds(name).is_some_and(|(min_key, _)| min_key.is_some());
+                return Err(match has_min || number < min {
+                    true => format!("{name} must be in the range {min} to {max} inclusive."),
+                    false => format!("{name} must be less than or equal to {max}."),
+                });
             }
             (Value::List(tags), _) if tags.iter().collect::<BTreeSet<_>>().len() < tags.len() => {
                 return Err(format!("{name} must not contain duplicate tag keys."));

@@ -45,6 +45,13 @@ pub use validate::{
     InvalidValue, Value, address_counts, append_to_list, split_list, subtract_from_list,
 };
 
+/// The broker keys that DescribeConfigs lists only while they are set, as in Kafka.
+pub const THROTTLES: [&str; 3] = [
+    "leader.replication.throttled.rate",
+    "follower.replication.throttled.rate",
+    "replica.alter.log.dirs.io.max.bytes.per.second",
+];
+
 /// All broker keys, by section.
 pub fn broker_keys() -> impl Iterator<Item = &'static ConfigKey> {
     broker::SECTIONS.iter().flat_map(|section| section.iter())

@@ -140,7 +140,7 @@ fn check_broker_configs(configs: &ConfigMap, for_one_broker: bool) -> Result<(),
     }
     if !read_only.is_empty() {
         let names = read_only.join(", ");
-        return reject(format!("Cannot update these configs dynamically: Set({names})"));
+        return reject(format!("Cannot update these configs dynamically: [{names}]"));
     }
     for (name, value) in configs {
         if let Some(Err(error)) = broker_key(name).map(|key| key.parse(value)) {

@@ -184,18 +184,14 @@ fn replication_factor(options: &Options, key: &str, image: &MetadataImage) -> i1
     i16::try_from(options.number(key)).unwrap_or(i16::MAX).min(expected_brokers(options, image))
 }
 
-/// Whether an internal topic would now get fewer replicas than the operator evidently wants: the file sets their
-/// number, or names several controllers.
+/// The key with the replication factor of an internal topic.
 #[must_use]
-pub fn lacks_brokers(options: &Options, image: &MetadataImage, name: &str) -> bool {
-    let key = match name {
+pub fn replication_factor_key(name: &str) -> &'static str {
+    match name {
         TRANSACTION_STATE => "transaction.state.log.replication.factor",
         SHARE_GROUP_STATE => "share.coordinator.state.topic.replication.factor",
         _ => "offsets.topic.replication.factor",
-    };
-    let is_wanted = options.static_config.contains_key(key)
-        || options.list("controller.quorum.voters").len() > 1;
-    is_wanted && options.number(key) > expected_brokers(options, image).into()
+    }
 }
 
 /// The number of brokers that are registered or expected.

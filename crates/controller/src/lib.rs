@@ -109,8 +109,8 @@ pub use features::{
 };
 pub use handlers::*;
 pub use internal_topics::{
-    audit_log, consumer_offsets, event_log, is_internal, lacks_brokers, schemas, share_group_state,
-    transaction_state,
+    audit_log, consumer_offsets, event_log, is_internal, replication_factor_key, schemas,
+    share_group_state, transaction_state,
 };
 pub use mirrors::{check_mirror_name, check_mirrors_level, check_moves_level, read_only_message};
 pub use mutation_quota::MutatingClient;

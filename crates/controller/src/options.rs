@@ -52,7 +52,8 @@ impl Options {
     }
 
     /// The value of a numeric key, or its default.
-    pub(crate) fn number(&self, name: &str) -> i64 {
+    #[must_use]
+    pub fn number(&self, name: &str) -> i64 {
         match self.value(name) {
             Some(Value::Number(number)) => number,
             _ => 0,

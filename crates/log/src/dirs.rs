@@ -59,6 +59,8 @@ struct DirsState {
     /// Names of directories whose first flush is not complete, so that their files are invalid.
     uncommitted: HashSet<String>,
     interrupted_deletions: Vec<PathBuf>,
+    /// The directories with the suffix [`STRAY_SUFFIX`]. An operator can have deleted some.
+    strays: Vec<PathBuf>,
 }
 
 impl DirsState {
@@ -98,6 +100,7 @@ impl LogDirs {
             by_name: HashMap::new(),
             uncommitted: HashSet::new(),
             interrupted_deletions: Vec::new(),
+            strays: Vec::new(),
         };
         for path in paths {
             env.disk.create_dir_all_durably(path).map_err(DiskError::io(path))?;
@@ -119,6 +122,8 @@ impl LogDirs {
             for entry in env.disk.read_dir(path).map_err(DiskError::io(path))? {
                 if entry.is_dir && entry.name.ends_with(DELETE_SUFFIX) {
                     state.interrupted_deletions.push(path.join(&entry.name));
+                } else if entry.is_dir && entry.name.ends_with(STRAY_SUFFIX) {
+                    state.strays.push(path.join(&entry.name));
                 } else if entry.is_dir && is_log_name(&entry.name) {
                     state.by_name.entry(entry.name).or_insert(data_dir);
                     logs += 1;
@@ -179,6 +184,13 @@ impl LogDirs {
     /// Directories of logs whose deletion was interrupted by a crash.
     pub(crate) fn interrupted_deletions(&self) -> Vec<PathBuf> {
         self.state.lock().interrupted_deletions.clone()
+    }
+
+    /// The directories of orphaned logs that still exist. Blocks.
+    pub(crate) fn strays(&self, env: &Env) -> Vec<PathBuf> {
+        let mut strays = self.state.lock().strays.clone();
+        strays.retain(|dir| env.disk.exists(dir));
+        strays
     }
 
     /// The path of the directory with this name, if it exists.
@@ -368,6 +380,9 @@ impl LogDirs {
         let to = dir.with_file_name(format!("{topic:.topic_bytes$}-{partition}{ending}"));
         env.disk.rename(dir, &to).map_err(DiskError::io(dir))?;
         self.forget(dir);
+        if suffix == STRAY_SUFFIX {
+            self.state.lock().strays.push(to.clone());
+        }
         Ok(to)
     }
 }

@@ -362,6 +362,12 @@ impl Storage {
             .retire_orphaned_log(partition)
     }
 
+    /// The directories with the suffix `-stray` on the volumes that are not offline. Blocks.
+    #[must_use]
+    pub fn stray_logs(&self) -> Vec<PathBuf> {
+        self.online().flat_map(|volume| volume.shared.dirs.strays(&volume.shared.env)).collect()
+    }
+
     /// As [`Volume::make_openable`].
     ///
     /// # Errors

@@ -22,7 +22,7 @@ use crate::node::MetadataNode;
 /// The time limit of one attempt. Two of them fit into that of a join request.
 const CONNECT_TIMEOUT: Duration = Duration::from_secs(2);
 const REMEDY: &str = "In advertised.listeners, give the listener of inter.broker.listener.name an address \
-                      that the other nodes can reach";
+                      that the other nodes can reach, and in listeners one that accepts their connections";
 
 /// What a starting broker knows about its address.
 #[derive(Default)]

@@ -573,3 +573,54 @@ fn the_throttle_holds_for_the_move_of_records_that_are_not_flushed_yet() {
     assert_eq!(machine.listed_dirs(&node, "orders"), target);
     assert_eq!(machine.run(&node, "chronik consume orders --all | wc -l").trim(), "7000");
 }
+
+#[test]
+fn a_move_holds_for_replicas_without_records_after_a_restart() {
+    let machine = Machine(Directory::new("dir-idle-move"));
+    let node = machine.start("a,b", &[]);
+    machine.run(
+        &node,
+        "chronik topic create idle -p 6 && chronik partition move-dir idle --node 1 --to b --wait",
+    );
+    machine.stop(&node);
+    drop(node);
+
+    let node = machine.start("a,b", &[]);
+    machine.run(&node, "for p in 0 1 2 3 4 5; do chronik produce idle first -p $p; done");
+    assert_eq!(machine.listed_dirs(&node, "idle"), "bbbbbb");
+}
+
+#[test]
+fn the_move_of_a_replica_without_records_ends_with_its_topic() {
+    let machine = Machine(Directory::new("dir-idle-deleted"));
+    let node = machine.start("a,b", &[]);
+    machine.run(
+        &node,
+        "chronik topic create idle -p 6 && chronik partition move-dir idle --node 1 --to b --wait",
+    );
+    let requests = || machine.shell("ls b/.moving");
+    assert!(requests().contains("idle-"));
+
+    machine.run(&node, "chronik topic delete idle --yes");
+
+    wait_for("the end of the requests", requests, |names| !names.contains("idle-"));
+}
+
+#[test]
+fn a_move_fails_for_the_replicas_of_an_offline_directory() {
+    let machine = Machine::with_records("dir-offline-move", &[]);
+    machine.shell("mv b away");
+    let node = machine.start("a,b", &[]);
+
+    let output = node.shell("chronik partition move-dir orders --node 1 --to a", &machine.0.0);
+    assert!(output.code != 0 && output.text.contains("is offline"), "{}", output.text);
+}
+
+#[test]
+fn the_command_line_shows_the_default_of_a_throttle() {
+    let machine = Machine(Directory::new("default-throttle"));
+    let node = machine.start("a", &[]);
+    let value =
+        machine.run(&node, "chronik config get broker/1 follower.replication.throttled.rate");
+    assert_eq!(value.trim(), i64::MAX.to_string());
+}

@@ -283,3 +283,24 @@ fn the_quorum_has_addresses_only_for_its_voters() {
         cluster.stop().await;
     });
 }
+
+#[test]
+fn the_cluster_says_that_internal_topics_wait_for_as_many_brokers_as_controllers() {
+    multi_threaded(async {
+        let mut cluster = Cluster::of(2, "controller", &[]).await;
+        cluster.add(3, "broker", &[]).await;
+        let listeners = cluster.node(3).running.listeners();
+        let address = listeners[0].address.to_string();
+        let health = async || {
+            let mut command = program::isolated(env!("CARGO_BIN_EXE_chronik"));
+            command.args(["cluster", "health", "-b", &address]);
+            let output = tokio::task::spawn_blocking(move || command.output()).await;
+            String::from_utf8(output.unwrap().unwrap().stdout).unwrap()
+        };
+        wait_for_async("the problem", health, |text| text.contains("only when 2 brokers")).await;
+
+        cluster.add(4, "broker", &[]).await;
+        assert_eq!(create_automatically(cluster.node(3), "__consumer_offsets").await, [2; 50]);
+        cluster.stop().await;
+    });
+}

@@ -109,7 +109,7 @@ fn filter<'a>(
         }
     }
     if filter.contains_key("ip") && filter.len() > 1 {
-        let message = "An address cannot be combined with a user or client ID.";
+        let message = "Invalid entity filter component combination: an address cannot be combined with a user or client ID.";
         return reject(message.to_owned());
     }
     Ok(filter)

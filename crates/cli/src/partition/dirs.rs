@@ -219,17 +219,21 @@ pub(super) async fn r#move(context: &Context, args: &MoveDirArgs) -> Result<()> 
     let client = context.client().await?;
     let node = args.node;
     nodes(&client, Some(node)).await?;
-    let selected = select(&client, &args.topics).await?;
-    let (dirs, mut replicas) = describe(&client, node, Some(&selected)).await?;
+    let found = find(&client, &args.topics).await?;
+    let selected = found.iter().map(|(name, _)| name.clone()).collect();
+    let (dirs, replicas) = describe(&client, node, Some(&selected)).await?;
 
     let target = directory(&dirs, node, &args.to)?;
     let to = &target.path;
     if let Some(failure) = target.failure(node) {
         return Err(failure);
     }
+    // An offline directory does not list its replicas.
+    let assigned = found.iter().filter(|(_, partition)| partition.replicas.contains(&node)).count();
+    let offline =
+        dirs.iter().find_map(|dir| dir.failure(node)).filter(|_| replicas.len() < assigned);
     if replicas.is_empty() {
-        // The replicas can be in an offline directory, which does not list them.
-        if let Some(failure) = dirs.iter().find_map(|dir| dir.failure(node)) {
+        if let Some(failure) = offline {
             return Err(failure);
         }
         return Err(Failure::new(
@@ -238,8 +242,19 @@ pub(super) async fn r#move(context: &Context, args: &MoveDirArgs) -> Result<()> 
         ));
     }
 
-    replicas.retain(|replica| replica.directory != *to || replica.moving_to.is_some());
+    let (replicas, mut in_target): (Vec<_>, Vec<_>) = replicas
+        .into_iter()
+        .partition(|replica| replica.directory != *to || replica.moving_to.is_some());
+    // A replica without records has no files yet, so only a request keeps it in its directory after a restart.
+    in_target.retain(|replica| replica.size_bytes == 0 && !target.is_cordoned);
     if replicas.is_empty() {
+        if let Some(failure) = offline {
+            return Err(failure);
+        }
+        if !args.dry_run && !in_target.is_empty() {
+            context.confirm_change(&format!("Keep the replicas in {to}."), args.yes)?;
+            request(&client, node, to, &in_target).await?;
+        }
         return context.output.message(&format!("The replicas are in {to} already.\n"));
     }
 
@@ -251,6 +266,7 @@ pub(super) async fn r#move(context: &Context, args: &MoveDirArgs) -> Result<()> 
     }
     context.confirm_change(&format!("Move {what}."), args.yes)?;
 
+    request(&client, node, to, &in_target).await?;
     let (accepted, mut failures) = request(&client, node, to, &replicas).await?;
     if args.wait {
         failures.extend(wait(&client, node, to, &accepted).await?);
@@ -261,7 +277,9 @@ pub(super) async fn r#move(context: &Context, args: &MoveDirArgs) -> Result<()> 
         let moved = plural(count - failures.len(), "replica");
         context.output.message(&format!("{verb} {moved} of node {node} to {to}.\n"))?;
     }
-    Failure::summary(failures, count)
+    let total = count + usize::from(offline.is_some());
+    failures.extend(offline);
+    Failure::summary(failures, total)
 }
 
 /// Requests the moves. Returns those that the node has accepted, and the refusals.

@@ -3,7 +3,7 @@
 use std::str::FromStr;
 use std::time::Duration;
 
-use chronik_controller::{CreatableTopic, CreateTopics, Request, Response, lacks_brokers};
+use chronik_controller::{CreatableTopic, CreateTopics, Request, Response, replication_factor_key};
 use chronik_types::internal_topics::{
     AUDIT, HISTORY, SCHEMAS, SHARE_GROUP_STATE, TRANSACTION_STATE,
 };
@@ -33,11 +33,19 @@ pub async fn create_topic(core: &Core, name: &str, (key, value): (&str, &str)) {
 
 /// A topic with the defaults that the file of this broker sets. As in Kafka, the controller supplies the others.
 pub fn with_defaults(core: &Core, name: String) -> CreatableTopic {
+    // With another number of partitions, a restore could not join the records of a key.
+    let image = core.image();
+    let deletions = image.deleted_topics().map(|deleted| &deleted.record);
+    let restorable = deletions.filter(|deleted| deleted.name == name && !deleted.is_replaced);
+    let earlier = restorable
+        .max_by_key(|deleted| deleted.time_ms)
+        .map(|deleted| deleted.definition.partitions);
+
     let topic_id = TopicId(core.env.rng.uuid());
     CreatableTopic {
         name,
         topic_id,
-        num_partitions: configured(core, "num.partitions").unwrap_or(-1),
+        num_partitions: earlier.or_else(|| configured(core, "num.partitions")).unwrap_or(-1),
         replication_factor: configured_replication_factor(core).unwrap_or(-1),
         ..Default::default()
     }
@@ -60,16 +68,12 @@ async fn create(core: &Core, topic: CreatableTopic) {
 
 /// The definition of a topic of this cluster; `None` while it should wait for further brokers.
 pub fn internal_topic(core: &Core, name: &str) -> Option<CreatableTopic> {
-    let image = core.image();
-    let options = core.options.controller();
-
-    // The replicas are limited to the brokers. With combined roles, the voters tell how many will come. With separate
-    // controllers nothing does, and a waiting client would leave all offsets on the broker that has started first.
-    let wait = core.options.scaled(OTHER_BROKERS_WAIT);
-    let is_new = core.joined_at.get().is_none_or(|joined| core.now().since(*joined) < wait);
-    if !core.options.cluster.roles.controller && is_new && lacks_brokers(&options, &image, name) {
+    if awaited_brokers(core, name).is_some() || expects_more_brokers(core, name) {
         return None;
     }
+
+    let image = core.image();
+    let options = core.options.controller();
 
     let topic_id = TopicId(core.env.rng.uuid());
     Some(match name {
@@ -80,6 +84,33 @@ pub fn internal_topic(core: &Core, name: &str) -> Option<CreatableTopic> {
         SCHEMAS => chronik_controller::schemas(&options, &image, topic_id),
         _ => chronik_controller::consumer_offsets(&options, &image, topic_id),
     })
+}
+
+/// The number of brokers without which this broker does not create an internal topic, if fewer have registered.
+///
+/// The replicas of such a topic are limited to the brokers, so a waiting client would leave all offsets on the broker
+/// that has started first. As with combined roles, a cluster is taken to get as many brokers as it has voters.
+pub fn awaited_brokers(core: &Core, name: &str) -> Option<usize> {
+    if core.options.cluster.roles.controller {
+        return None;
+    }
+    let voters = core.metadata.members().iter().filter(|member| member.voter).count();
+    let awaited = wanted_replicas(core, name).min(voters);
+    (core.image().brokers().count() < awaited).then_some(awaited)
+}
+
+/// One separate controller says nothing about the brokers, but a replication factor in the file does. A single broker
+/// can have such a file too, so this wait ends.
+fn expects_more_brokers(core: &Core, name: &str) -> bool {
+    let wait = core.options.scaled(OTHER_BROKERS_WAIT);
+    let is_new = core.joined_at.get().is_none_or(|joined| core.now().since(*joined) < wait);
+    let is_explicit = core.options.static_configs.contains_key(replication_factor_key(name));
+    let has_fewer = core.image().brokers().count() < wanted_replicas(core, name);
+    !core.options.cluster.roles.controller && is_new && is_explicit && has_fewer
+}
+
+fn wanted_replicas(core: &Core, name: &str) -> usize {
+    usize::try_from(core.options.controller().number(replication_factor_key(name))).unwrap_or(1)
 }
 
 pub fn log_failures(response: Result<Response, ControllerError>) {

@@ -56,8 +56,26 @@ pub async fn move_logs(core: Arc<Core>) {
                 }
             }
         }
-        core.storage.dir_move_requested().await;
+        tokio::select! {
+            biased;
+            () = core.storage.dir_move_requested() => {}
+            () = requested_replica_removed(&core) => {}
+        }
     }
+}
+
+/// Completes when a request names a replica that this broker no longer has.
+/// The request for a replica without files waits for its first record, and must not apply to a later topic of that name.
+async fn requested_replica_removed(core: &Core) {
+    let mut committed = core.committed.clone();
+    committed.mark_unchanged();
+    while committed.changed().await.is_ok() {
+        let requests = core.storage.requested_dir_moves();
+        if requests.iter().any(|(topic, partition)| replica(core, topic, *partition).is_none()) {
+            return;
+        }
+    }
+    std::future::pending().await
 }
 
 /// The partition, if this broker has a replica of it.

@@ -34,6 +34,18 @@ impl Storage {
         if self.is_cordoned(target) && self.dir_of(partition, topic).as_deref() != Some(target) {
             return Err(DirMoveError::Cordoned(target.to_owned()));
         }
+        // A drain can name thousands of replicas without files. Their directory is cordoned, so a new plan is enough.
+        let name = dir_name(topic, partition.partition);
+        let planned = self.volumes().iter().find_map(|volume| volume.shared.dirs.planned(&name));
+        let has_request = self.target_of(&name).is_some();
+        if planned.is_some_and(|dir| self.is_cordoned(&dir))
+            && !self.has_log(partition)
+            && !has_request
+        {
+            self.prefer_dir(topic, partition.partition, target);
+            return Ok(());
+        }
+
         if !volume.has_log(partition) {
             volume.shared.check_space(target, self.log_size(partition, topic).bytes)?;
         }

@@ -5,17 +5,19 @@ use std::ops::Range;
 use std::path::Path;
 
 use chronik_controller::{OverriddenSetting, StoredIn, overridden_settings};
+use chronik_core::controller::auto_create;
 use chronik_core::controller::unclean_recovery::WaitingPartitions;
 use chronik_core::node::cleanup_pause;
 use chronik_core::problem::{Problem, by_count, name_nodes};
 use chronik_log::{Volume, VolumeHealth};
+use chronik_types::internal_topics::{CONSUMER_OFFSETS, SHARE_GROUP_STATE, TRANSACTION_STATE};
 use chronik_types::{BrokerId, Timestamp, TopicPartition};
 
 use super::kinds::{
-    CERTIFICATE_EXPIRED, CERTIFICATE_EXPIRING, CLEANUP_FAILING, CLEANUP_PAUSED, DIRECTORY_OFFLINE,
-    DISK_FULL, DISK_NEARLY_FULL, DISK_STALLED, FILE_LIMIT, FOREIGN_METADATA, HANGING_TRANSACTION,
-    JOURNAL_BLOCKED, OVERRIDDEN_SETTING, REPLICAS_AWAITED, REPLICAS_DIVERGED, UNSUPPORTED_CLIENT,
-    VOTER_ABSTAINS,
+    BROKERS_MISSING, CERTIFICATE_EXPIRED, CERTIFICATE_EXPIRING, CLEANUP_FAILING, CLEANUP_PAUSED,
+    DIRECTORY_OFFLINE, DISK_FULL, DISK_NEARLY_FULL, DISK_STALLED, FILE_LIMIT, FOREIGN_METADATA,
+    HANGING_TRANSACTION, JOURNAL_BLOCKED, OVERRIDDEN_SETTING, REPLICAS_AWAITED, REPLICAS_DIVERGED,
+    STRAY_LOGS, UNSUPPORTED_CLIENT, VOTER_ABSTAINS,
 };
 use super::{slow_disk, topic_case, voters};
 use crate::Monitoring;
@@ -56,6 +58,8 @@ pub(super) fn measured(monitoring: &Monitoring) -> Vec<Problem> {
     faults.extend(failing_cleanup(monitoring));
     faults.extend(topic_case::conflict(&monitoring.core));
     faults.extend(paused_cleanup(monitoring));
+    faults.extend(stray_logs(monitoring));
+    faults.extend(missing_brokers(monitoring));
     faults.extend(hanging_transactions(monitoring));
     faults.extend(monitoring.core.features.iter().flat_map(|feature| feature.measured_problems()));
     let image = monitoring.core.image();
@@ -78,6 +82,34 @@ fn paused_cleanup(monitoring: &Monitoring) -> Option<Problem> {
         file.display()
     );
     Some(Problem::of_node(&CLEANUP_PAUSED, node, text))
+}
+
+fn stray_logs(monitoring: &Monitoring) -> Option<Problem> {
+    let node = monitoring.core.options.node_id;
+    let strays = monitoring.core.storage.stray_logs();
+    let first = strays.first()?.display();
+    let text = match strays.len() {
+        1 => format!("Node {node} keeps a log that belongs to none of its replicas: {first}."),
+        count => format!(
+            "Node {node} keeps {count} logs that belong to none of its replicas, such as {first}."
+        ),
+    };
+    Some(Problem::of_node(&STRAY_LOGS, node, text))
+}
+
+fn missing_brokers(monitoring: &Monitoring) -> Option<Problem> {
+    let core = &monitoring.core;
+    let node = core.options.node_id;
+    let waiting = [CONSUMER_OFFSETS, TRANSACTION_STATE, SHARE_GROUP_STATE]
+        .into_iter()
+        .filter(|name| !core.exists(name, 0));
+    let (name, brokers) = waiting
+        .filter_map(|name| Some((name, auto_create::awaited_brokers(core, name)?)))
+        .next()?;
+    let text = format!(
+        "Node {node} creates {name} only when {brokers} brokers have registered, so the clients that need it wait."
+    );
+    Some(Problem::of_node(&BROKERS_MISSING, node, text))
 }
 
 fn abstention(monitoring: &Monitoring) -> Option<Problem> {

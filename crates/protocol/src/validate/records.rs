@@ -155,9 +155,9 @@ impl RejectedRecords {
         let (error, reason) = if self.by_timestamp {
             (ErrorCode::InvalidTimestamp, "invalid timestamp")
         } else {
-            (ErrorCode::InvalidRecord, "missing key")
+            (ErrorCode::InvalidRecord, "a missing key")
         };
-        let message = format!("{} records rejected: {reason}", self.count);
+        let message = format!("One or more records have been rejected due to {reason}");
         Err(InvalidBatch { record_errors: self.listed, ..InvalidBatch::new(error, message) })
     }
 }

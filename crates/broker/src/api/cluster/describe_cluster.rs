@@ -163,11 +163,11 @@ fn wrong_endpoint_type(
     let (code, message) = match endpoint_type {
         CONTROLLERS | BROKERS if on_controllers => (
             ErrorCode::MismatchedEndpointType,
-            "The request was sent to an endpoint of the wrong type: this is a controller.",
+            "The request was sent to an endpoint of type CONTROLLER, but we wanted an endpoint of type BROKER",
         ),
         CONTROLLERS => (
             ErrorCode::MismatchedEndpointType,
-            "The request was sent to an endpoint of the wrong type: this is a broker.",
+            "The request was sent to an endpoint of type BROKER, but we wanted an endpoint of type CONTROLLER",
         ),
         _ => (ErrorCode::UnsupportedEndpointType, "Unsupported endpoint type."),
     };

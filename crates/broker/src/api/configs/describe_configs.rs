@@ -147,12 +147,7 @@ fn describe(
 
 /// Kafka lists a throttle only while it is set. After its deletion, Cruise Control waits until it has vanished.
 fn is_unset_throttle(value: &Effective<'_>) -> bool {
-    const THROTTLES: [&str; 3] = [
-        "leader.replication.throttled.rate",
-        "follower.replication.throttled.rate",
-        "replica.alter.log.dirs.io.max.bytes.per.second",
-    ];
-    value.source == ConfigSource::Default && THROTTLES.contains(&value.key.name)
+    value.source == ConfigSource::Default && keys::THROTTLES.contains(&value.key.name)
 }
 
 fn unknown_topic(name: &str) -> RequestError {

@@ -150,7 +150,7 @@ fn invalid_changes_fail_with_kafkas_errors_and_change_nothing() {
         (
             resource(4, "1"),
             &[(SET, "num.partitions", Some("1"))],
-            "INVALID_REQUEST: Cannot update these configs dynamically: Set(num.partitions)",
+            "INVALID_REQUEST: Cannot update these configs dynamically: [num.partitions]",
         ),
         (
             resource(4, ""),

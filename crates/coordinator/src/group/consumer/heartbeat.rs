@@ -296,6 +296,9 @@ fn validate(
     if permitted.contains(&assignor) {
         return Ok(());
     }
-    let message = format!("The assignor must be one of {}, not {assignor}.", permitted.join(", "));
+    let message = format!(
+        "ServerAssignor {assignor} is not supported. Supported assignors: {}.",
+        permitted.join(", ")
+    );
     Err(GroupError::new(ErrorCode::UnsupportedAssignor, message))
 }
