@@ -16,6 +16,7 @@ pub mod outdated_image;
 pub mod quorum_handover;
 pub mod releases;
 pub mod retention;
+pub mod segment_erasure;
 pub mod sync_times;
 pub mod timed_flush;
 pub mod versioned_text;

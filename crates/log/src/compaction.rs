@@ -3,6 +3,7 @@
 mod aborted;
 mod batch_source;
 mod candidate;
+mod erasure;
 mod filter;
 mod group_rewrite;
 mod key_map;

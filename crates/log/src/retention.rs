@@ -340,7 +340,7 @@ impl Log {
 impl WrittenLog {
     /// Whether obsolete files can be removed: the journal records that made them obsolete are
     /// durable.
-    fn may_remove(&self) -> bool {
+    pub(crate) fn may_remove(&self) -> bool {
         let start_is_durable =
             self.start_is_durable() || mutations::unlink_before_start_is_durable();
         let flush_is_durable = self.durable_ticket >= self.flush_ticket;

@@ -35,7 +35,9 @@ mod records;
 mod scan;
 
 pub use builder::{BatchBuilder, BuildError};
-pub use compacted::{RebuildError, placeholder, with_records, without_records};
+pub use compacted::{
+    RebuildError, placeholder, with_records, without_records, without_records_before,
+};
 pub use control::{
     ControlRecordType, EndTransactionMarker, TransactionResult, end_transaction_marker,
     leader_change,

@@ -17,7 +17,8 @@ use chronik_core::node::flush_watch::watch_flush;
 use chronik_core::node::volume_generations;
 use chronik_core::node::{
     bulk_pacing, directory_contents, disk_watch, high_watermarks, journal_erasure, lost_quorum,
-    offline_replicas, outdated_image, quorum_handover, retention, sync_times, timed_flush,
+    offline_replicas, outdated_image, quorum_handover, retention, segment_erasure, sync_times,
+    timed_flush,
 };
 use chronik_core::partition::cached_topics;
 use chronik_core::partition::orphaned_logs::OrphanedLogs;
@@ -51,6 +52,7 @@ pub(crate) fn spawn(broker: &Arc<Broker>, lifecycle: &Arc<Lifecycle>) {
     broker.spawn(reserve::run(core()));
     broker.spawn(timed_flush::run(core()));
     broker.spawn(journal_erasure::run(core()));
+    broker.spawn(segment_erasure::run(core()));
     broker.spawn(volume_generations::run(core()));
     broker.spawn(quorum_handover::after_disk_faults(core()));
     broker.spawn(unclean_recovery::run(core()));

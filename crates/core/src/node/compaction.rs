@@ -13,7 +13,7 @@ use std::time::Duration;
 
 use chronik_config_keys::{ConfigMap, Layers, Value, broker_key};
 use chronik_log::Volume;
-use chronik_log::{Compaction, CompactionError, CompactionOptions, CompactionStep};
+use chronik_log::{Compaction, CompactionError, CompactionOptions, CompactionStep, Log};
 use chronik_metadata::ConfigResource;
 use tokio::task::JoinSet;
 
@@ -111,7 +111,37 @@ pub async fn compact(core: Arc<Core>) {
     }
 }
 
-async fn run(core: Arc<Core>, volume: &Volume, mut compaction: Compaction) {
+/// Erases the deleted records of a log at the pace of a compaction, or prepares the log for a later call.
+pub(super) async fn erase(core: &Arc<Core>, log: Arc<Log>) -> Result<(), CompactionError> {
+    let options = CleanerSettings::read(core).options;
+    let volume = log.volume().clone();
+    let erasure = async {
+        let Some(erasure) = chronik_env::blocking(move || log.begin_erasure(options)).await? else {
+            return Ok(());
+        };
+        run_steps(core, &volume, erasure).await
+    };
+
+    match volume.unless_offline(erasure).await {
+        // The log has changed meanwhile.
+        None | Some(Err(CompactionError::Cancelled)) => Ok(()),
+        Some(result) => result,
+    }
+}
+
+async fn run(core: Arc<Core>, volume: &Volume, compaction: Compaction) {
+    let tp = compaction.partition();
+    if let Err(error) = run_steps(&core, volume, compaction).await {
+        tracing::info!(%tp, %error, "compaction ended early");
+        tokio::time::sleep(CleanerSettings::read(&core).backoff).await;
+    }
+}
+
+async fn run_steps(
+    core: &Arc<Core>,
+    volume: &Volume,
+    mut compaction: Compaction,
+) -> Result<(), CompactionError> {
     let tp = compaction.partition();
     let clock = &core.env.clock;
     let begun = clock.monotonic();
@@ -125,25 +155,20 @@ async fn run(core: Arc<Core>, volume: &Volume, mut compaction: Compaction) {
         let (step, returned) =
             core.options.decompression.run_in_background(bytes_max, stepping).await;
         compaction = returned;
-        let settings = CleanerSettings::read(&core);
-        let pause = match step {
-            Ok(CompactionStep::Worked { bytes }) => {
+        let settings = CleanerSettings::read(core);
+        let pause = match step? {
+            CompactionStep::Worked { bytes } => {
                 let worked = clock.monotonic().since(started);
                 let syncs_before = std::mem::replace(&mut syncs, volume.journal_syncs());
                 is_busy = syncs != syncs_before || volume.is_flushing();
                 let until_turn = volume.journal().bulk_budget().charge(bytes as usize);
                 settings.pause(bytes, worked, is_busy).max(until_turn)
             }
-            Ok(CompactionStep::JournalPending) => JOURNAL_WAIT,
-            Ok(CompactionStep::Finished) => {
+            CompactionStep::JournalPending => JOURNAL_WAIT,
+            CompactionStep::Finished => {
                 let duration = clock.monotonic().since(begun);
                 tracing::debug!(%tp, ?duration, "compaction complete");
-                return;
-            }
-            Err(error) => {
-                drop(compaction);
-                tracing::info!(%tp, %error, "compaction ended early");
-                return tokio::time::sleep(settings.backoff).await;
+                return Ok(());
             }
         };
         if pause > Duration::ZERO {

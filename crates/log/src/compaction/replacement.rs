@@ -168,6 +168,12 @@ impl Candidate {
         self.journal()
     }
 
+    /// Records that no record below `end` is left in the segments.
+    pub(crate) fn set_erased(&self, end: Offset) -> Result<(), CompactionError> {
+        self.current(&mut self.log.lock())?.compaction.erased_end = end;
+        Ok(())
+    }
+
     /// Replaces the segments from `segment` to `end` by `segment`, whose files are synced. `purged_end`
     /// is the offset after the last tombstone or marker that this removes.
     pub(crate) fn replace(

@@ -23,6 +23,7 @@ use chronik_types::{Offset, TopicPartition};
 
 use crate::cleanup_failures::Cleanup;
 use crate::compaction::candidate::Candidate;
+use crate::compaction::erasure::Erasure;
 use crate::compaction::filter::BatchFilter;
 use crate::compaction::group_rewrite::{GroupRewrite, GroupStep};
 use crate::compaction::mapping::{Mapping, MappingStep};
@@ -73,6 +74,8 @@ enum Phase {
     Rewrite(Box<Rewrite>),
     /// The new segment is written and replaces the group.
     Replace(Box<Rewrite>, Segment),
+    /// The only phase of the erasure of deleted records.
+    Erase(Box<Erasure>),
     Finished,
 }
 
@@ -97,6 +100,10 @@ impl Compaction {
         Self { id, candidate, phase }
     }
 
+    pub(crate) fn erasing(id: LogId, candidate: Candidate, erasure: Erasure) -> Self {
+        Self { id, candidate, phase: Phase::Erase(Box::new(erasure)) }
+    }
+
     /// The partition of the log.
     #[must_use]
     pub fn partition(&self) -> TopicPartition {
@@ -110,10 +117,16 @@ impl Compaction {
     pub fn step(&mut self) -> Result<CompactionStep, CompactionError> {
         self.candidate.check_current().inspect_err(|_| self.candidate.remove_output())?;
         let mut bytes = 0;
+        let is_erasure = matches!(self.phase, Phase::Erase(_));
         let stepped = match std::mem::replace(&mut self.phase, Phase::Finished) {
             Phase::Map(mapping) => self.map(mapping, &mut bytes),
             Phase::Rewrite(rewrite) => self.rewrite(rewrite, &mut bytes),
             Phase::Replace(rewrite, segment) => self.replace(rewrite, segment),
+            Phase::Erase(mut erasure) => {
+                erasure.step(&mut self.candidate, &mut bytes).map(|is_complete| {
+                    Some(if is_complete { Phase::Finished } else { Phase::Erase(erasure) })
+                })
+            }
             Phase::Finished => return Ok(CompactionStep::Finished),
         };
         match stepped {
@@ -129,6 +142,13 @@ impl Compaction {
                 let error = self.candidate.check_current().err().unwrap_or(error);
                 self.candidate.remove_output();
                 let log = &self.candidate.log;
+                if is_erasure {
+                    // Its caller reports the failure and repeats it. Damage is repaired meanwhile.
+                    if let CompactionError::Disk(error) = &error {
+                        log.suspect(error);
+                    }
+                    return Err(error);
+                }
                 if !matches!(error, CompactionError::Cancelled) {
                     log.shared.compactions.postpone(self.id);
                 }

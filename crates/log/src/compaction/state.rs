@@ -12,6 +12,8 @@ pub(crate) struct CompactionState {
     pub(crate) purged: Purged,
     /// Everything below this offset has been compacted.
     pub(crate) compacted_end: Offset,
+    /// The records below this offset have been erased in this run.
+    pub(crate) erased_end: Offset,
     /// The two values in the last `FLUSHED` record.
     pub(crate) journaled: (Purged, Offset),
     /// Segments are being replaced, so their files must not be read.

@@ -7,6 +7,7 @@
 mod crashes;
 mod decompression;
 pub(crate) mod disk_log;
+mod erasure;
 pub(crate) mod generated;
 mod kafka_cleaner;
 pub(crate) mod memory_log;

@@ -126,6 +126,34 @@ pub fn with_records(
     Ok(batch)
 }
 
+/// Builds a batch without the records before `start`; `None` if it has none of these.
+///
+/// # Errors
+/// See [`RebuildError`].
+pub fn without_records_before(
+    batch: &[u8],
+    start: Offset,
+    decompressed_bytes_max: usize,
+) -> Result<Option<BytesMut>, RebuildError> {
+    let header = BatchHeader::of(batch)?;
+    if header.base_offset >= start || header.record_count == 0 {
+        return Ok(None);
+    }
+
+    if header.next_offset() <= start {
+        return Ok(Some(without_records(&header)));
+    }
+
+    let records = super::records(batch, decompressed_bytes_max)?;
+    let retained = records.iter().map(|record| Ok(record?.offset >= start));
+    let retained: Vec<bool> = retained.collect::<Result<_, BatchError>>()?;
+    match (retained.contains(&false), retained.contains(&true)) {
+        (false, _) => Ok(None),
+        (true, false) => Ok(Some(without_records(&header))),
+        (true, true) => with_records(&records, &retained, None).map(Some),
+    }
+}
+
 /// Appends an encoded record whose timestamp delta increases by `shift`.
 fn put_shifted(out: &mut BytesMut, encoded: &[u8], shift: i64) -> Result<(), RecordError> {
     if shift == 0 {
