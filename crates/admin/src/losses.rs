@@ -23,7 +23,8 @@ use crate::{
     retention::count_records,
     rights, sizes,
     tables::{self, TableStatus},
-    tier, undo,
+    tier,
+    undo::{self, backup},
     units::{bytes, duration, plural},
 };
 
@@ -47,13 +48,20 @@ pub async fn of_topics(client: &Client, topics: &[Topic]) -> String {
     let deletions =
         deletions.or_note("the protection and the backup", &mut unchecked).unwrap_or_default();
 
+    let backup_of = async |topic: &Topic| {
+        let is_saved =
+            deletions.saved.contains(&*topic.name) && !deletions.protected.contains(&*topic.name);
+        if is_saved { Some(in_time(backup::check(client, &topic.name)).await) } else { None }
+    };
     let mut records = Vec::new();
+    let mut backups = Vec::new();
     for part in topics.chunks(LOOKUPS_AT_ONCE) {
         records.extend(join_all(part.iter().map(|topic| records_of(client, topic))).await);
+        backups.extend(join_all(part.iter().map(backup_of)).await);
     }
 
     let mut lines = Vec::new();
-    for (topic, records) in topics.iter().zip(records) {
+    for ((topic, records), backup) in topics.iter().zip(records).zip(backups) {
         let name = &*topic.name;
         let mut line = format!("Topic {name} contains {records}");
 
@@ -71,10 +79,17 @@ pub async fn of_topics(client: &Client, topics: &[Topic]) -> String {
         }
         if deletions.protected.contains(name) {
             line += " It has deletion.protection=true, so its deletion is refused.";
-        } else if deletions.saved.contains(name) {
+        } else if let Some(backup) = backup {
+            let backup = backup
+                .or_note(&format!("whether the backup has all records of {name}"), &mut unchecked);
+            let risk = backup.as_ref().and_then(|backup| backup.risk(|_| 0..i64::MAX));
+            let what =
+                if backup.is_some() && risk.is_none() { "it" } else { "its uploaded records" };
+            line += &risk.map(|risk| format!(" {risk}")).unwrap_or_default();
+
             let delay = duration(deletions.delete_delay_ms);
             line += &format!(
-                " For {delay}, `chronik topic restore {name}` can bring it back from the backup."
+                " For {delay}, `chronik topic restore {name}` can bring {what} back from the backup."
             );
         }
         lines.push(line);
@@ -225,7 +240,7 @@ fn fate_of(table: &TableStatus) -> Option<String> {
     }
 }
 
-async fn in_time<T>(request: impl Future<Output = Result<T>>) -> Lookup<T> {
+pub(crate) async fn in_time<T>(request: impl Future<Output = Result<T>>) -> Lookup<T> {
     Lookup::within(LOOKUP_TIMEOUT, async { request.await.into() }).await
 }
 

@@ -12,7 +12,7 @@ use crate::{
     Result,
     extent::Extent,
     lookup::Unchecked,
-    losses::{list, readers},
+    losses::{in_time, list, readers},
     retention::{self, count_records},
     topics, undo,
     units::plural,
@@ -104,7 +104,7 @@ impl Trim {
             }
         }
         if has_backup {
-            lines.push("The records are uploaded first, so `chronik topic restore --at` can bring them back.".to_owned());
+            lines.extend(self.backup_line(client, &mut unchecked).await);
         }
         lines.extend(unchecked.sentences());
         Ok(lines.join("\n"))
@@ -121,6 +121,23 @@ impl Trim {
 
         let ends = self.deleted.into_iter().map(|(partition, range)| (partition, range.end));
         Ok(Trimmed { results: topics::trim(client, ends.collect()).await?, undo })
+    }
+
+    /// Whether the records can return.
+    async fn backup_line(&self, client: &Client, unchecked: &mut Unchecked) -> Option<String> {
+        let backup = in_time(undo::backup::check(client, &self.topic)).await;
+        let backup = backup.or_note("whether the backup has these records", unchecked)?;
+
+        let deleted =
+            |partition| self.deleted.get(&PartitionName::new(&*self.topic, partition)).cloned();
+        let risk = backup.risk(|partition| deleted(partition).unwrap_or_default());
+        // The restore finds the objects through a catalog, which the trim must store first.
+        let without_catalog = backup
+            .obstacle()
+            .map(|cause| format!("The last catalog of the backup can lack these records. {cause}"));
+        let promise =
+            "The records are uploaded first, so `chronik topic restore --at` can bring them back.";
+        Some(risk.or(without_catalog).unwrap_or_else(|| promise.to_owned()))
     }
 
     /// Refuses a protected topic, also for a user who may only plan a trim. Returns whether it has a backup.

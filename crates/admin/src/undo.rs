@@ -2,6 +2,7 @@
 //!
 //! Kafka and earlier releases have none of these, so they answer as a cluster without a backup.
 
+pub mod backup;
 pub mod restore;
 
 use std::collections::BTreeSet;
@@ -230,20 +231,26 @@ struct SavedTopic {
 
 async fn upload_and_store_catalog(client: &Client, topic: &str) -> Result<SavedTopic> {
     let about = &format!("topic {topic}");
-    let metadata = client.metadata(Topics::Named(&[topic])).await?;
-    let partitions = metadata.topic(topic).into_iter().flat_map(|topic| &topic.partitions);
-    let leaders: BTreeSet<i32> = partitions.filter_map(|partition| partition.leader).collect();
+    let leaders = leaders_of(client, topic).await?;
 
     let request = &before_trim(RestoreTopicRequest::PREPARE_TRIM, topic);
-    let uploads = leaders.into_iter().map(|leader| async move {
+    let uploads = leaders.iter().flatten().map(|&leader| async move {
         call(&client.broker(leader).await?, request, about, |response| response.partitions_left)
             .await
     });
-    let is_complete = join_all(uploads).await.iter().all(|left| matches!(left, Ok(Some(0))));
+    let is_uploaded = join_all(uploads).await.iter().all(|left| matches!(left, Ok(Some(0))));
+    let is_complete = is_uploaded && !leaders.contains(&None);
 
     let request = before_trim(RestoreTopicRequest::STORE_CATALOG, topic);
     let time_ms = call(&client.any().await?, &request, about, |response| response.time_ms).await?;
     let time_ms =
         time_ms.ok_or_else(|| Rejection::from(ErrorCode::UnsupportedVersion).about(about))?;
     Ok(SavedTopic { time_ms, is_complete })
+}
+
+/// The leaders of a topic, with `None` if a partition has none.
+async fn leaders_of(client: &Client, topic: &str) -> Result<BTreeSet<Option<i32>>> {
+    let metadata = client.metadata(Topics::Named(&[topic])).await?;
+    let partitions = metadata.topic(topic).into_iter().flat_map(|topic| &topic.partitions);
+    Ok(partitions.map(|partition| partition.leader).collect())
 }

@@ -16,12 +16,14 @@
 //! **Not here:** requests (`store`), formats and decisions (`chronik-tier`), the fencing of pointers (`chronik-controller`).
 
 pub mod api;
+mod backup_check;
 pub(crate) mod cache;
 pub mod catalogs;
 mod closing;
 mod collector;
 mod commits;
 pub mod deleted_topics;
+mod erasure;
 pub mod error;
 mod leader;
 mod load;
@@ -36,6 +38,7 @@ pub mod repair;
 pub mod report;
 pub(crate) mod restore;
 mod restore_check;
+mod restore_settings;
 mod retention;
 mod takeover;
 mod topic_restore;

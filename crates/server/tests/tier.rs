@@ -2,6 +2,7 @@
 
 mod erasure;
 mod planned;
+mod promises;
 mod restored;
 mod undo;
 

@@ -7,7 +7,7 @@
 //!
 //! **Invariant:** a group continues at or before the first record that it has not read.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::ops::Range;
 
 use chronik_metadata::DeletedTopic;
@@ -45,7 +45,10 @@ pub fn missing_offsets(topic: &DeletedTopic) -> Vec<MissingOffsets> {
     let mut missing = Vec::new();
     for partition in 0..topic.record.definition.partitions {
         let pointer = topic.pointers.get(&partition).map(|pointer| &**pointer);
-        match topic.logs.get(&partition).map(|log| not_uploaded(log, pointer)) {
+        // The restore writes the markers of the saved transactions itself.
+        let without_markers =
+            |log: &ClosedLog| ClosedLog { end: log.end - i64::from(log.markers), ..*log };
+        match topic.logs.get(&partition).map(|log| not_uploaded(&without_markers(log), pointer)) {
             Some(offsets) if offsets.is_empty() => {}
             Some(offsets) => {
                 missing.push(MissingOffsets {
@@ -127,14 +130,14 @@ impl Layout {
         Self { markers_start, newer_end: newer.map(|log| log.end), ..self }
     }
 
-    /// The position of a group that had `old` in the restored partition, and `newer` in the replaced one.
+    /// The position of a group that had `old` in the restored partition, and `newer` in the replaced one. `named` has
+    /// the other fields of the result.
     fn resume(
         &self,
+        named: &SavedPosition,
         old: Option<&SavedPosition>,
         newer: Option<&SavedPosition>,
-    ) -> Option<Resumed> {
-        let named = old.or(newer)?;
-
+    ) -> Resumed {
         // New records get the offsets that were not restored, so a higher position would skip them.
         let offset = old.map_or(self.restored.start, |old| old.offset.min(self.restored.end));
         // An application that commits the offset after its last record stays before the last marker.
@@ -150,13 +153,13 @@ impl Layout {
         if let Some(newer) = newer.filter(|newer| unread == 0 && !can_be_old(newer)) {
             let offset = newer.offset.saturating_add(self.shift);
             let position = SavedPosition { offset, ..newer.clone() };
-            return Some(Resumed { position, unread, read_again: 0 });
+            return Resumed { position, unread, read_again: 0 };
         }
 
         // One position cannot be before the restored records, and also after the newer ones.
         let read_again = newer.map_or(0, |newer| (newer.offset - self.newer_start).max(0));
         let position = SavedPosition { offset, ..named.clone() };
-        Some(Resumed { position, unread, read_again })
+        Resumed { position, unread, read_again }
     }
 }
 
@@ -171,25 +174,60 @@ pub struct Resumed {
     pub read_again: i64,
 }
 
+/// The numbers of partitions of the two topics that a restore joins. They are equal if it replaces none.
+#[derive(Clone, Copy, Debug)]
+pub struct PartitionCounts {
+    /// That of the restored topic.
+    pub restored: i32,
+    /// That of the replaced topic.
+    pub newer: i32,
+}
+
+/// The positions of one group in the two topics, by partition.
+#[derive(Default)]
+struct GroupPositions<'p> {
+    old: BTreeMap<PartitionId, &'p SavedPosition>,
+    newer: BTreeMap<PartitionId, &'p SavedPosition>,
+}
+
 /// The positions in a new topic, by group and partition, from those in the restored and in the replaced one.
 pub fn resume_groups<'p>(
     old: impl IntoIterator<Item = &'p SavedPosition>,
     newer: impl IntoIterator<Item = &'p SavedPosition>,
+    counts: PartitionCounts,
     layout: impl Fn(PartitionId) -> Layout,
 ) -> Vec<Resumed> {
-    let key = |position: &'p SavedPosition| (position.group.as_str(), position.partition);
-    let old: BTreeMap<_, _> = old.into_iter().map(|position| (key(position), position)).collect();
-    let newer: BTreeMap<_, _> =
-        newer.into_iter().map(|position| (key(position), position)).collect();
+    let mut groups: BTreeMap<&str, GroupPositions<'_>> = BTreeMap::new();
+    for position in old {
+        groups.entry(&position.group).or_default().old.insert(position.partition, position);
+    }
+    for position in newer {
+        groups.entry(&position.group).or_default().newer.insert(position.partition, position);
+    }
 
-    let mut keys: Vec<_> = old.keys().chain(newer.keys()).collect();
-    keys.sort_unstable();
-    keys.dedup();
+    let mut resumed = Vec::new();
+    for GroupPositions { old, newer } in groups.values() {
+        let Some(any) = old.values().chain(newer.values()).next() else { continue };
 
-    let resume = |key: &(&str, PartitionId)| {
-        layout(key.1).resume(old.get(key).copied(), newer.get(key).copied())
-    };
-    keys.into_iter().filter_map(resume).collect()
+        // A partition that only one of the topics has is new to the group. Without a position there, its consumers
+        // could begin at the end.
+        let mut partitions: BTreeSet<PartitionId> =
+            old.keys().chain(newer.keys()).copied().collect();
+        partitions.extend(counts.restored..counts.newer);
+        if old.is_empty() {
+            partitions.extend(counts.newer..counts.restored);
+        }
+
+        for partition in partitions {
+            let in_old = old.get(&partition).copied();
+            let in_newer = newer.get(&partition).copied();
+            let without_commit =
+                SavedPosition { partition, metadata: String::new(), ..(*any).clone() };
+            let named = in_old.or(in_newer).unwrap_or(&without_commit);
+            resumed.push(layout(partition).resume(named, in_old, in_newer));
+        }
+    }
+    resumed
 }
 
 #[cfg(test)]
@@ -215,7 +253,7 @@ mod tests {
     fn resumed(restored: &TierPointer, old: Option<i64>, newer: Option<i64>) -> Option<Resumed> {
         let [old, newer] = [old, newer]
             .map(|offset| offset.map(|offset| SavedPosition { offset, ..Default::default() }));
-        resume_groups(&old, &newer, |_| {
+        resume_groups(&old, &newer, PartitionCounts { restored: 1, newer: 1 }, |_| {
             Layout::new(Some(restored), None)
                 .with_logs(None, Some(&ClosedLog { end: 150, ..Default::default() }))
         })
@@ -253,13 +291,35 @@ mod tests {
     }
 
     #[test]
+    fn a_group_gets_a_position_in_each_partition_that_is_new_to_it() {
+        let first = [SavedPosition { offset: 5, ..Default::default() }];
+        let partitions = |old: &[SavedPosition], newer: &[SavedPosition], counts| -> Vec<_> {
+            let resumed = resume_groups(old, newer, counts, |_| Layout::default());
+            resumed.iter().map(|one| one.position.partition).collect()
+        };
+
+        assert_eq!(partitions(&first, &[], PartitionCounts { restored: 2, newer: 4 }), [0, 2, 3]);
+        assert_eq!(partitions(&[], &first, PartitionCounts { restored: 3, newer: 1 }), [0, 1, 2]);
+        assert_eq!(partitions(&first, &first, PartitionCounts { restored: 3, newer: 1 }), [0]);
+    }
+
+    #[test]
+    fn markers_that_the_store_lacks_are_not_missing() {
+        let mut deleted = DeletedTopic::default();
+        std::sync::Arc::make_mut(&mut deleted.record).definition.partitions = 1;
+        deleted.pointers.insert(0, pointer(0..10).into());
+        deleted.logs.insert(0, ClosedLog { end: 12, markers: 2, ..Default::default() });
+        assert_eq!(missing_offsets(&deleted), []);
+    }
+
+    #[test]
     fn markers_at_the_end_are_not_unread_records() {
         let log = ClosedLog { end: 100, markers: 2, ..Default::default() };
         let layout = Layout::new(Some(&pointer(0..100)), None).with_logs(Some(&log), None);
         let at = |offset| SavedPosition { offset, ..Default::default() };
 
         for (old, expected) in [(98, (107, 0, 0)), (97, (97, 1, 7))] {
-            let resumed = layout.resume(Some(&at(old)), Some(&at(7))).unwrap();
+            let resumed = layout.resume(&at(old), Some(&at(old)), Some(&at(7)));
             assert_eq!((resumed.position.offset, resumed.unread, resumed.read_again), expected);
         }
     }

@@ -1,4 +1,4 @@
-//! Warnings for settings that delete existing records or end a backup.
+//! Warnings for settings that delete existing records, or end a backup or a protection.
 
 use std::collections::BTreeMap;
 
@@ -17,6 +17,7 @@ const POLICY: &str = "cleanup.policy";
 const AGE: &str = "retention.ms";
 const SIZE: &str = "retention.bytes";
 const TABLE_AGE: &str = "table.retention.ms";
+const PROTECTION: &str = "deletion.protection";
 const TIERING: &str = "remote.storage.enable";
 /// The keys of topics that decide which records stay. The defaults of brokers have `log.` before them.
 const KEYS: [&str; 5] = [POLICY, AGE, SIZE, TABLE_AGE, TIERING];
@@ -40,6 +41,10 @@ pub async fn of_settings(
         Vec::from_iter(deleted_records(client, target, changes, &mut unchecked).await);
     for (key, new) in changes {
         warnings.extend(ending_backup(client, key, new.as_deref(), &mut unchecked).await);
+        if key == PROTECTION {
+            warnings
+                .extend(ending_protection(client, target, new.as_deref(), &mut unchecked).await);
+        }
     }
 
     warnings.extend(unchecked.warnings());
@@ -66,6 +71,35 @@ async fn ending_backup(
     let what = format!("whether {key}={new} ends a backup");
     let status = tier::look_up(client, Some(&[])).await.or_note(&what, unchecked)??;
     status.backup.then(|| format!("the backup gets no more records of topics with {key}={new}."))
+}
+
+async fn ending_protection(
+    client: &Client,
+    target: &Target,
+    new: Option<&str>,
+    unchecked: &mut Unchecked,
+) -> Option<String> {
+    let is_true = |text: &str| text.trim().eq_ignore_ascii_case("true");
+    if new.is_some_and(is_true) {
+        return None;
+    }
+
+    let what = format!("whether {target} loses its {PROTECTION}");
+    let is_on = |settings: Vec<Setting>| value(&settings, PROTECTION).is_some_and(is_true);
+    let Target::Topic(_) = target else {
+        let current = settings::of_any_broker(client, None).await.or_note(&what, unchecked)?;
+        return is_on(current).then(|| {
+            format!("this can end the {PROTECTION} of each topic without its own value.")
+        });
+    };
+
+    let current = settings::look_up(client, target).await.or_note(&what, unchecked)?;
+    // After a reset, the default of the brokers applies.
+    let stays = new.is_none()
+        && settings::of_any_broker(client, None).await.or_note(&what, unchecked).is_some_and(is_on);
+    (is_on(current) && !stays).then(|| {
+        format!("this ends the {PROTECTION} of {target}, so it can be deleted and trimmed.")
+    })
 }
 
 async fn deleted_records(

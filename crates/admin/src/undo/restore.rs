@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 
 use chronik_client::{Client, Isolation, PartitionName, Rejection, Topics};
 use chronik_protocol::messages::{
-    NewerPosition, RestoreTopicRequest, RestoreTopicResponse, TopicRestorePlan,
+    NewerPosition, RestoreTopicRequest, RestoreTopicResponse, RestoredSetting, TopicRestorePlan,
 };
 use chronik_types::{ErrorCode, Timestamp, Uuid};
 use serde::Serialize;
@@ -33,6 +33,8 @@ pub struct Restore {
     pub at: Option<Timestamp>,
     /// Whether an existing topic with the name is replaced, and its records follow the restored ones.
     pub keeps_newer: bool,
+    /// Settings of the new topic, in place of those that the source had.
+    pub configs: BTreeMap<String, String>,
 }
 
 /// The state of a restore.
@@ -68,6 +70,10 @@ pub struct Plan {
     pub partitions: i32,
     /// The number of its offsets.
     pub records: i64,
+    /// The number of its offsets that have passed their retention, and are deleted within minutes.
+    pub expired_records: i64,
+    /// The own settings of the new topic; empty if the cluster is older than 0.14.0.
+    pub configs: BTreeMap<String, String>,
     /// The size of its compacted logs, which the brokers download.
     pub download_bytes: i64,
     /// The offsets that cannot return.
@@ -113,7 +119,14 @@ pub struct ResumedGroup {
 /// # Errors
 /// The cluster would refuse it, or see [`crate::Error`].
 pub async fn plan(client: &Client, restore: &Restore) -> Result<RestoreStage> {
-    send(client, restore, true).await
+    let stage = send(client, restore, true).await?;
+    if let RestoreStage::Planned(plan) = &stage
+        && restore.configs.keys().any(|key| !plan.configs.contains_key(key))
+    {
+        let message = Some("settings need a cluster of Chronik 0.14.0 or later".to_owned());
+        return Err(Rejection { code: ErrorCode::UnsupportedVersion, message }.about(ABOUT));
+    }
+    Ok(stage)
 }
 
 /// Begins a restore. It then continues without this client.
@@ -121,6 +134,10 @@ pub async fn plan(client: &Client, restore: &Restore) -> Result<RestoreStage> {
 /// # Errors
 /// As [`plan`].
 pub async fn begin(client: &Client, restore: &Restore) -> Result<RestoreStage> {
+    // An older broker would begin without the settings.
+    if !restore.configs.is_empty() {
+        plan(client, restore).await?;
+    }
     send(client, restore, false).await
 }
 
@@ -147,6 +164,10 @@ fn unsupported() -> crate::Error {
 
 impl Restore {
     fn to_request(&self, validate_only: bool) -> RestoreTopicRequest<'_> {
+        let configs = self
+            .configs
+            .iter()
+            .map(|(key, value)| RestoredSetting { key: key.into(), value: value.into() });
         RestoreTopicRequest {
             action: RestoreTopicRequest::RESTORE,
             name: self.topic.as_str().into(),
@@ -156,6 +177,7 @@ impl Restore {
             keeps_newer: self.keeps_newer,
             validate_only,
             newer_positions: Vec::new(),
+            configs: configs.collect(),
         }
     }
 }
@@ -257,6 +279,12 @@ impl Plan {
             newest_record_ms: (wire.newest_ms >= 0).then_some(wire.newest_ms),
             partitions: wire.partitions,
             records: wire.offsets,
+            expired_records: wire.expired_offsets,
+            configs: wire
+                .configs
+                .iter()
+                .map(|one| (one.key.to_string(), one.value.to_string()))
+                .collect(),
             download_bytes: wire.download_bytes,
             missing: wire.missing.iter().map(MissingOffsets::from).collect(),
             newer,
@@ -290,6 +318,20 @@ impl Plan {
             count(self.records),
             plural(partitions, "partition")
         )];
+        if self.expired_records > 0 {
+            lines.push(format!(
+                "{} of these offsets have passed their retention, and are DELETED within minutes, also if a group has not \
+                 read them. To keep them, restore with a longer retention, such as -c retention.ms=-1.",
+                count(self.expired_records)
+            ));
+        }
+        if self
+            .configs
+            .get("deletion.protection")
+            .is_some_and(|value| value.trim().eq_ignore_ascii_case("false"))
+        {
+            lines.push("It has deletion.protection=false, so it can be deleted again.".to_owned());
+        }
         if self.download_bytes > 0 {
             lines.push(format!(
                 "The brokers download {}. Until then, clients wait.",

@@ -62,14 +62,15 @@ pub(super) async fn run(context: &Context, args: &DeleteArgs) -> Result<()> {
     let mut deleted = String::new();
     let mut failures = Vec::new();
     for (name, result) in results {
-        match result {
-            Ok(()) if saved.iter().any(|one| one.topic == name) => {
+        match (result, saved.iter().find(|one| one.topic == name)) {
+            (Ok(()), Some(saved)) => {
+                let what = if saved.missing.is_empty() { "it" } else { "its uploaded records" };
                 deleted.push_str(&format!(
-                    "Deleted {name}. `chronik topic restore {name}` brings it back.\n"
+                    "Deleted {name}. `chronik topic restore {name}` brings {what} back.\n"
                 ));
             }
-            Ok(()) => deleted.push_str(&format!("Deleted {name}.\n")),
-            Err(error) => failures.push(error.into()),
+            (Ok(()), None) => deleted.push_str(&format!("Deleted {name}.\n")),
+            (Err(error), _) => failures.push(error.into()),
         }
     }
     context.output.message(&deleted)?;

@@ -20,6 +20,7 @@ use crate::{
     output::{plain, warn},
     position::{Moment, TimeFormat},
     progress::ProgressLine,
+    settings::parse_setting,
     units::count,
 };
 
@@ -49,6 +50,9 @@ pub struct RestoreArgs {
     /// The ID that the topic had, from `topic list --deleted` [default: that of the last deletion]
     #[arg(long, value_name = "ID", allow_hyphen_values = true)]
     id: Option<Uuid>,
+    /// A setting of the new topic, such as retention.ms=30d, in place of the old one; can be repeated
+    #[arg(short, long = "config", value_name = "KEY=VALUE", value_parser = parse_setting)]
+    configs: Vec<(String, String)>,
     /// Only show what would be restored
     #[arg(long)]
     dry_run: bool,
@@ -65,6 +69,7 @@ pub(super) async fn run(context: &Context, args: &RestoreArgs) -> Result<()> {
         id: args.id,
         at: args.at.as_ref().map(|moment| moment.resolve(context.now())),
         keeps_newer: args.keep_newer,
+        configs: args.configs.iter().cloned().collect(),
     };
 
     if args.id.is_none() && args.at.is_none() {

@@ -1,5 +1,7 @@
 //! Deleted topics: their list, and their restore from the backup.
 
+use std::collections::BTreeMap;
+
 use axum::{Extension, Json, extract::Path};
 use chronik_admin::undo::{
     self, DeletedTopic,
@@ -10,7 +12,7 @@ use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
 use utoipa_axum::{router::OpenApiRouter, routes};
 
-use super::{Caller, Change, Done};
+use super::{Caller, Change, Done, settings::without_units};
 use crate::failure::{ApiError, Result};
 
 /// Limit of the topics in the list.
@@ -37,6 +39,9 @@ struct TopicRestore {
     /// If the topic was created again, keep its records behind the restored ones.
     #[serde(default)]
     keep_newer: bool,
+    /// Settings of the new topic, in place of the old ones.
+    #[serde(default)]
+    configs: BTreeMap<String, String>,
 }
 
 pub(crate) fn routes() -> OpenApiRouter {
@@ -75,6 +80,7 @@ async fn restore(
         id: id.map_err(|_| ApiError::invalid("`id` must be the 22 characters of a topic ID"))?,
         at: request.at_ms.map(Timestamp),
         keeps_newer: request.keep_newer,
+        configs: without_units(request.configs)?.into_iter().collect(),
     };
 
     let client = view.client().await?;

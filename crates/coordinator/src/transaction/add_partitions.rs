@@ -94,6 +94,19 @@ impl AddPartitions {
             return self.partitions.iter().map(result).collect();
         }
         let Some(stored) = call.stored(&self.transactional_id) else { return Vec::new() };
+
+        // A closing topic refuses the records, so the producer aborts and begins again. Each abort would add a marker,
+        // and the upload of the log would never reach its end. A transaction that already has the topic must not wait,
+        // because the upload waits for its end.
+        let is_closing = |(topic, _): &(Arc<str>, PartitionId)| {
+            let image = call.ctx.image;
+            image.topic_named(topic).is_some_and(|topic| image.is_closing(topic.id))
+                && !stored.partitions.has_topic(topic)
+        };
+        if self.partitions.iter().any(is_closing) {
+            return vec![Err(ErrorCode::ConcurrentTransactions); self.partitions.len()];
+        }
+
         let is_new = |(topic, partition): &(Arc<str>, PartitionId)| {
             !stored.partitions.contains(topic, *partition)
         };

@@ -6,23 +6,21 @@ use std::time::Duration;
 
 use chronik_controller::{ApiError, check_undo_level, is_protected, is_saved_at_deletion};
 use chronik_core::feature::Caller;
-use chronik_core::partition::Partition;
-use chronik_metadata::{DeletedTopic, MetadataImage, Topic};
+use chronik_metadata::{DeletedTopic, MetadataImage};
 use chronik_protocol::messages::{
     DescribeDeletedTopicsRequest, DescribeDeletedTopicsResponse, DescribedDeletedTopic,
     RestoreTopicRequest, RestoreTopicResponse, UnsavedOffsets,
 };
 use chronik_security::acl::Operation;
 use chronik_tier::undo;
+use chronik_types::ErrorCode;
 use chronik_types::internal_topics::CONSUMER_OFFSETS;
-use chronik_types::{ErrorCode, Offset, TopicPartition};
 
 use super::api::{count, settings_of, signed};
-use super::{Tier, catalogs, store_error, topic_restore};
+use super::{Tier, backup_check, catalogs, store_error, topic_restore};
 
 /// The longest wait for the uploads before a trim, which can be the remedy for a full disk.
 const UPLOAD_TIME: Duration = Duration::from_secs(15);
-const POLL_INTERVAL: Duration = Duration::from_millis(100);
 
 pub(super) fn check_right(
     caller: &dyn Caller,
@@ -122,6 +120,13 @@ pub async fn restore(
         RestoreTopicRequest::PREPARE_TRIM | RestoreTopicRequest::STORE_CATALOG => {
             Box::pin(before_trim(tier, caller, request)).await
         }
+        RestoreTopicRequest::CHECK_BACKUP => {
+            check_right(caller, Operation::Delete, &request.name, "A check of the backup")?;
+            let image = tier.core.image();
+            let topic = image.topic_named(&request.name);
+            let topic = topic.ok_or(ApiError::bare(ErrorCode::UnknownTopicOrPartition))?;
+            Ok(Box::pin(backup_check::check(tier, topic)).await)
+        }
         other => Err(ApiError::new(
             ErrorCode::InvalidRequest,
             format!("The action {other} does not exist."),
@@ -156,7 +161,10 @@ async fn before_trim(
     } else if request.action == RestoreTopicRequest::STORE_CATALOG {
         response.time_ms = store_catalog(tier).await?;
     } else {
-        response.partitions_left = count(upload(tier, topic).await);
+        let targets = backup_check::targets(tier, topic).await;
+        let deadline = tier.core.after(UPLOAD_TIME);
+        let unsaved = backup_check::upload(tier, &targets, || tier.core.now() >= deadline).await;
+        response.partitions_left = count(unsaved.len());
     }
     Ok(response)
 }
@@ -174,39 +182,4 @@ async fn store_catalog(tier: &Tier) -> Result<i64, ApiError> {
     let stored = stored
         .map_err(|_| ApiError::new(ErrorCode::KafkaStorageError, "The store does not respond."))?;
     Ok(stored.map_err(store_error)?.time_ms)
-}
-
-/// Uploads the led partitions up to their present high watermarks. Returns the number that the store still lacks.
-async fn upload(tier: &Arc<Tier>, topic: &Arc<Topic>) -> usize {
-    let own = Arc::clone(tier);
-    let topic = Arc::clone(topic);
-    let mut waiting = chronik_env::blocking(move || upload_targets(&own, &topic)).await;
-
-    let deadline = tier.core.after(UPLOAD_TIME);
-    loop {
-        let image = tier.core.image();
-        waiting.retain(|(partition, end)| {
-            let uploaded = image.pointer(partition.tp).map_or(0, |pointer| pointer.end);
-            uploaded.max(partition.log.start().0) < end.0
-        });
-        if waiting.is_empty() || tier.core.now() >= deadline {
-            return waiting.len();
-        }
-
-        for (partition, end) in &waiting {
-            tier.await_upload(partition.tp, *end);
-        }
-        tokio::time::sleep(POLL_INTERVAL).await;
-    }
-}
-
-/// Blocks: opens the partitions that have a log.
-fn upload_targets(tier: &Tier, topic: &Topic) -> Vec<(Arc<Partition>, Offset)> {
-    let all = topic
-        .partitions
-        .iter()
-        .map(|(partition, _)| TopicPartition { topic_id: topic.id, partition });
-    let written = all.filter(|tp| tier.core.storage.is_written(*tp));
-    let led = written.filter_map(|tp| tier.core.partitions.by_id(tp).ok());
-    led.map(|partition| (Arc::clone(&partition), partition.log.high_watermark())).collect()
 }

@@ -21,7 +21,7 @@ use parking_lot::Mutex;
 use tokio::sync::OwnedSemaphorePermit;
 
 use super::error::RoundError;
-use super::{load, repair, retention, upload, verify};
+use super::{erasure, load, repair, retention, upload, verify};
 use crate::store::Operation;
 use crate::tier::Tier;
 use crate::tier::partition::{TierSettings, pointer_of};
@@ -58,6 +58,7 @@ pub(super) struct LeaderTierState {
     pub checked_losses: u64,
     /// The damaged offsets that the last repair could not replace.
     pub unrepaired: Vec<Range<i64>>,
+    trimmed: Option<erasure::TrimmedObject>,
 }
 
 /// The work of one round.
@@ -74,6 +75,8 @@ struct Maintenance {
     repairs: bool,
     /// If retention is due, the offset up to which local records may be deleted.
     local_limit: Option<Offset>,
+    /// Whether the first object is copied without its deleted records.
+    erases: bool,
     uploads: bool,
 }
 
@@ -233,7 +236,8 @@ fn next_round(tier: &Tier, led: &LeaderTier) -> Option<Round> {
     }
 
     let local_limit = retains.then_some(local_limit);
-    Some(Round::Maintain(Maintenance { check, repairs, local_limit, uploads }))
+    let erases = retains && is_owner && erasure::is_due(tier, partition, &mut state.trimmed);
+    Some(Round::Maintain(Maintenance { check, repairs, local_limit, erases, uploads }))
 }
 
 /// Whether the pointer or the disk of a tiered partition begins below the wanted log start offset.
@@ -272,8 +276,9 @@ async fn maintain(tier: &Arc<Tier>, led: &LeaderTier, due: Maintenance) -> Resul
         led.state.lock().retention_at = Monotonic::default();
     }
 
+    let erased = if due.erases { erasure::run(tier, &led.partition).await } else { Ok(()) };
     let uploaded = if due.uploads { upload::run(tier, led).await } else { Ok(()) };
-    repaired.and(checked).and(retained).and(uploaded)
+    repaired.and(checked).and(retained).and(erased).and(uploaded)
 }
 
 async fn check_objects(tier: &Tier, led: &LeaderTier) -> Result<(), RoundError> {

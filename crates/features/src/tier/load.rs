@@ -12,7 +12,7 @@ use chronik_log::ReadLimit;
 use chronik_metadata::MetadataImage;
 use chronik_metadata::record::{TierKind, TierPointer};
 use chronik_mirror::{Appends, Limits};
-use chronik_protocol::batch::{BatchHeader, batches};
+use chronik_protocol::batch::{BatchHeader, batches, without_records_before};
 use chronik_tier::{Cause, CauseKind, OpenTransaction, undo};
 use chronik_types::internal_topics::SCHEMAS;
 use chronik_types::{LeaderEpoch, Offset, Timestamp};
@@ -166,6 +166,13 @@ async fn append_newer(
                 wait_for(|| tier.cache.read(pointer, from, read_limit(tier, pointer))).await?;
             let all = read.chunks.iter().flat_map(|chunk| batches(chunk)).flatten();
             for (header, batch) in all.filter(|(header, _)| !header.is_placeholder()) {
+                // The log start offset hides the trimmed records of a batch only in the replaced topic.
+                let bytes_max = tier.core.options.decompressed_batch_max_bytes;
+                let trimmed = without_records_before(batch, Offset(pointer.log_start), bytes_max);
+                let trimmed =
+                    trimmed.map_err(|error| RoundError::InvalidBackup(error.to_string()))?;
+                let batch = trimmed.as_deref().unwrap_or(batch);
+
                 let base_offset = Offset(shift.0 + header.base_offset.0);
                 let moved = BatchHeader { base_offset, leader_epoch: *epoch, ..header };
                 appends.push(&moved, batch, read.bytes, &LIMITS).map_err(invalid_backup)?;

@@ -11,9 +11,9 @@ use chronik_coordinator::group::RestorePositions;
 use chronik_coordinator::partition_of;
 use chronik_coordinator_runtime::share_groups;
 use chronik_core::tasks::Backoff;
-use chronik_metadata::record::{SavedPosition, TopicRestore};
+use chronik_metadata::record::{SavedPosition, TopicDefinition, TopicRestore};
 use chronik_metadata::{DeletedTopic, MetadataImage};
-use chronik_tier::undo::{self, Layout};
+use chronik_tier::undo::{self, Layout, PartitionCounts};
 use chronik_types::internal_topics::CONSUMER_OFFSETS;
 use chronik_types::{ErrorCode, Offset, PartitionId, TopicId, TopicPartition};
 use futures_util::future::join_all;
@@ -108,8 +108,15 @@ fn positions_by_shard(
             .with_logs(old_log, newer_log)
     };
 
+    // If the source is from a catalog, its deletion can be unknown. The new topic has the larger number.
+    let count = |topic: &DeletedTopic| topic.record.definition.partitions;
+    let of_new_topic =
+        || image.topic(topic_id).map_or(0, |topic| TopicDefinition::of(topic).partitions);
+    let restored = old.map_or_else(of_new_topic, count);
+    let counts = PartitionCounts { restored, newer: newer.map_or(restored, count) };
+
     let mut by_shard: BTreeMap<_, Vec<_>> = BTreeMap::new();
-    for resumed in undo::resume_groups(saved(old), saved(newer), layout) {
+    for resumed in undo::resume_groups(saved(old), saved(newer), counts, layout) {
         let position = resumed.position;
         let exists =
             image.partition(TopicPartition { topic_id, partition: position.partition }).is_some();

@@ -30,7 +30,7 @@ use super::{Tier, catalogs, upload, verify};
 pub(super) const NO_OFFSETS: Range<i64> = 0..0;
 
 /// The pointer of a partition whose tier can be repaired.
-fn repairable(tier: &Tier, partition: &Partition) -> Option<Arc<TierPointer>> {
+pub(super) fn repairable(tier: &Tier, partition: &Partition) -> Option<Arc<TierPointer>> {
     pointer_of(partition).filter(|pointer| {
         pointer.kind() == TierKind::Tiered
             && pointer.newest.is_some()
@@ -64,16 +64,7 @@ pub(super) async fn run(
     verify::check(tier, &old).await?;
     let damage = remote.damage_of(&old);
 
-    let mut repair = Repair {
-        tier,
-        partition,
-        old: &old,
-        given_up,
-        writer: Writer::new(tier, &old),
-        entries: Vec::new(),
-        transactions: Transactions::default(),
-        has_changed: false,
-    };
+    let mut repair = Repair::new(tier, partition, &old, given_up);
     if !damage.is_empty() {
         repair.rebuild(&damage).await?;
     }
@@ -116,19 +107,37 @@ struct ReadBlock {
 }
 
 /// The new entries of a tier.
-struct Repair<'r> {
+pub(super) struct Repair<'r> {
     tier: &'r Tier,
     partition: &'r Partition,
     old: &'r TierPointer,
     given_up: Range<i64>,
     writer: Writer<'r>,
-    entries: Vec<TierObject>,
+    pub entries: Vec<TierObject>,
     /// The transactions at the offset where the next new object begins.
     transactions: Transactions,
     has_changed: bool,
 }
 
-impl Repair<'_> {
+impl<'r> Repair<'r> {
+    pub fn new(
+        tier: &'r Tier,
+        partition: &'r Partition,
+        old: &'r TierPointer,
+        given_up: Range<i64>,
+    ) -> Self {
+        Self {
+            tier,
+            partition,
+            old,
+            given_up,
+            writer: Writer::new(tier, old),
+            entries: Vec::new(),
+            transactions: Transactions::default(),
+            has_changed: false,
+        }
+    }
+
     /// Visits the entries of the old tier in order, and keeps or replaces each one.
     ///
     /// An entry is *unproven* if it is known only from the recovery of a lost list, and may never
@@ -204,7 +213,7 @@ impl Repair<'_> {
     }
 
     /// Finds the transactions for a new object that begins at this offset.
-    async fn load_transactions(&mut self, offset: i64) -> Result<(), RoundError> {
+    pub async fn load_transactions(&mut self, offset: i64) -> Result<(), RoundError> {
         if self.transactions.offset != offset {
             self.transactions = Transactions::at(&self.tier.objects, self.old, offset).await?;
         }
@@ -308,7 +317,7 @@ impl Repair<'_> {
     }
 
     /// Adds an object with offsets of `entry`. Returns its end.
-    fn put(&mut self, content: Content, entry: &TierObject) -> i64 {
+    pub fn put(&mut self, content: Content, entry: &TierObject) -> i64 {
         let open = std::mem::take(&mut self.transactions.open);
         let (object, trailer) = self.writer.put(content, self.entries.clone(), Some(open));
         self.entries.extend(clip(&object, entry.first..entry.end));
@@ -319,7 +328,7 @@ impl Repair<'_> {
     }
 
     /// Uploads the list as an object without records. Returns the pointer to it.
-    async fn finish(mut self) -> Result<TierPointer, RoundError> {
+    pub async fn finish(mut self) -> Result<TierPointer, RoundError> {
         let bytes = self.entries.iter().map(|entry| entry.bytes).fold(0, u64::saturating_add);
         let empty = Content {
             builder: ObjectBuilder::new(self.old.end),

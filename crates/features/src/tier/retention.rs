@@ -208,7 +208,7 @@ async fn expire(
 }
 
 /// The pointer without the objects that `retention` removes.
-async fn trim(
+pub(super) async fn trim(
     tier: &Tier,
     retention: &Retention,
     pointer: &TierPointer,

@@ -13,16 +13,16 @@ use chronik_metadata::record::{
 };
 use chronik_metadata::{DeletedTopic, MetadataImage, Topic};
 use chronik_protocol::messages::{
-    RestoreTopicRequest, RestoreTopicResponse, ResumedGroup, TopicRestorePlan,
+    RestoreTopicRequest, RestoreTopicResponse, RestoredSetting, ResumedGroup, TopicRestorePlan,
 };
 use chronik_security::acl::Operation;
 use chronik_tier::catalog::{is_own, to_restore};
-use chronik_tier::undo::{self, Layout, Resumed};
+use chronik_tier::undo::{self, Layout, PartitionCounts, Resumed};
 use chronik_types::{ErrorCode, PartitionId, TopicId, TopicPartition, Uuid};
 
 use super::api::{count, send, settings_of, signed};
 use super::deleted_topics::{check_right, has_final_positions, unsaved_offsets};
-use super::{Tier, catalogs, closing, positions, restore_check, store_error};
+use super::{Tier, catalogs, closing, positions, restore_check, restore_settings, store_error};
 
 /// The time limit for the check of the objects. The load reports those that it has not reached.
 const CHECK_TIME: Duration = Duration::from_secs(5);
@@ -59,14 +59,18 @@ pub(super) async fn handle(
         return Ok(response);
     }
 
-    let source = match request.at_ms {
+    let mut source = match request.at_ms {
         ..0 => deleted_source(&image, request)?,
         at_ms => source_in_catalog(tier, &image, request, at_ms).await?,
     };
     let newer = existing
         .map(|topic| check_replaceable(tier, &image, topic, &source, request))
         .transpose()?;
-    let faults = check_objects(tier, &source, request.validate_only).await?;
+    let replaced = existing.map(|topic| &**topic);
+    source.definition.configs =
+        restore_settings::of_new_topic(tier, &image, request, &source.definition, replaced)?;
+    let mut faults = check_objects(tier, &source, request.validate_only).await?;
+    let expired_offsets = count_expired(tier, &image, &source, &mut faults).await;
 
     // Clients of the newer topic notice its closing, so the controller first checks all else.
     let mut change = to_change(tier, request, &source, newer);
@@ -76,7 +80,7 @@ pub(super) async fn handle(
         let plan = plan(caller, &image, request, &source, &resumed, faults);
         return Ok(RestoreTopicResponse {
             state: RestoreTopicResponse::PLANNED,
-            plan: Some(plan),
+            plan: Some(TopicRestorePlan { expired_offsets, ..plan }),
             ..Default::default()
         });
     }
@@ -96,7 +100,7 @@ pub(super) async fn handle(
     let plan = plan(caller, &image, request, &source, &resumed, faults);
     Ok(RestoreTopicResponse {
         state: RestoreTopicResponse::RUNNING,
-        plan: Some(plan),
+        plan: Some(TopicRestorePlan { expired_offsets, ..plan }),
         ..Default::default()
     })
 }
@@ -126,9 +130,17 @@ fn state_of_same_restore(
     request: &RestoreTopicRequest<'_>,
 ) -> Option<RestoreTopicResponse<'static>> {
     let restore = image.topic_restore(topic.id)?;
-    let is_same = restore.source_name == request.name
+    let source_id = TopicId::from(restore.source_id);
+    // Without an ID or a time, the request means the last deletion, which can be later than the restored one.
+    let is_of_last_deletion = request.at_ms >= 0
+        || last_deletion(image, request).is_none_or(|deleted| deleted.id() == source_id);
+    let has_setting = |setting: &RestoredSetting<'_>| {
+        topic.configs.get(&*setting.key).is_some_and(|value| *value == setting.value)
+    };
+    let is_same = is_requested(request, &restore.source_name, source_id)
         && restore.at_ms.unwrap_or(-1) == request.at_ms.max(-1)
-        && (request.topic_id == Uuid::ZERO || restore.source_id == request.topic_id.into());
+        && is_of_last_deletion
+        && request.configs.iter().all(has_setting);
 
     let loading = image.pointers_of(topic.id).filter(|pointer| pointer.is_restoring);
     let state = if restore.is_running() {
@@ -147,6 +159,17 @@ fn is_requested(request: &RestoreTopicRequest<'_>, name: &str, id: TopicId) -> b
     name == request.name && (request.topic_id == Uuid::ZERO || request.topic_id == id.0)
 }
 
+fn last_deletion<'i>(
+    image: &'i MetadataImage,
+    request: &RestoreTopicRequest<'_>,
+) -> Option<&'i DeletedTopic> {
+    let named = image
+        .deleted_topics()
+        .filter(|topic| is_requested(request, &topic.record.name, topic.id()));
+    // No user has meant to delete a topic that a restore has replaced.
+    named.max_by_key(|topic| (!topic.record.is_replaced, topic.record.time_ms))
+}
+
 fn deleted_source(
     image: &MetadataImage,
     request: &RestoreTopicRequest<'_>,
@@ -159,12 +182,7 @@ fn deleted_source(
         return Err(ApiError::new(ErrorCode::PolicyViolation, message));
     }
 
-    // No user has meant to delete a topic that a restore has replaced.
-    let named = image
-        .deleted_topics()
-        .filter(|topic| is_requested(request, &topic.record.name, topic.id()));
-    let Some(deleted) = named.max_by_key(|topic| (!topic.record.is_replaced, topic.record.time_ms))
-    else {
+    let Some(deleted) = last_deletion(image, request) else {
         return Err(not_found(format!(
             "The backup has no such deletion of {name}; `chronik topic list --deleted` shows those that it has. \
              For an earlier state of a topic, add --at TIME --as NAME."
@@ -255,6 +273,10 @@ fn check_replaceable(
             format!("The topic {name} exists. Restore under another name with --as NAME.");
         return Err(ApiError::new(ErrorCode::TopicAlreadyExists, message));
     }
+    if settings_of(tier, image, topic).uploads {
+        // Also without `--keep-newer`, so that the message below does not advise it.
+        restore_settings::check_keys(tier, image, (source.id, &source.definition), topic)?;
+    }
     if !request.keeps_newer {
         let message = format!(
             "The topic {name} was created again, perhaps by a producer. Add --keep-newer to keep its records \
@@ -297,6 +319,23 @@ async fn check_objects(
         return Err(ApiError::new(ErrorCode::PolicyViolation, message));
     }
     Ok(faults.into_iter().take(FAULTS_MAX).map(|fault| fault.cause.text).collect())
+}
+
+/// The offsets that expire directly after the restore. If the store cannot tell, this adds a fault.
+async fn count_expired(
+    tier: &Tier,
+    image: &MetadataImage,
+    source: &Source,
+    faults: &mut Vec<String>,
+) -> i64 {
+    let pointers = source.pointers.values().map(|pointer| &**pointer).collect();
+    let expired =
+        restore_settings::expired_offsets(tier, image, &source.definition.configs, pointers);
+    if let Ok(Ok(offsets)) = tokio::time::timeout(CHECK_TIME, expired).await {
+        return offsets;
+    }
+    faults.push("It is unknown whether records have passed their retention.".to_owned());
+    0
 }
 
 /// The request to the controller, which only validates.
@@ -389,7 +428,12 @@ fn resume_groups(
         .with_logs(old_log, newer_log)
     };
     let newer_positions = newer_positions.iter().filter(|_| newer.is_some());
-    undo::resume_groups(positions::saved(old), newer_positions, layout)
+    let replaced = newer.and_then(|id| image.topic(id)).map(|topic| TopicDefinition::of(topic));
+    let counts = PartitionCounts {
+        restored: source.definition.partitions,
+        newer: replaced.map_or(source.definition.partitions, |replaced| replaced.partitions),
+    };
+    undo::resume_groups(positions::saved(old), newer_positions, counts, layout)
 }
 
 fn plan(
@@ -413,6 +457,10 @@ fn plan(
         groups.push(ResumedGroup { name: name.clone().into(), unread, read_again });
     }
 
+    let setting = |(key, value): (&String, &String)| RestoredSetting {
+        key: key.clone().into(),
+        value: value.clone().into(),
+    };
     let pointers = || source.pointers.values();
     let backups = pointers().filter(|pointer| pointer.kind() == TierKind::Backup);
     let table = image.table(&request.new_name).map(|table| TopicId::from(table.pointer.topic_id));
@@ -431,5 +479,7 @@ fn plan(
         groups,
         hidden_groups,
         faults: faults.into_iter().map(Into::into).collect(),
+        configs: source.definition.configs.iter().map(setting).collect(),
+        expired_offsets: 0,
     }
 }

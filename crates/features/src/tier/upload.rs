@@ -9,6 +9,7 @@ use chronik_core::partition::Partition;
 use chronik_core::reader::isolation::IsolationLevel;
 use chronik_log::{ReadLimit, Visibility};
 use chronik_metadata::record::{TierKind, TierObject, TierPointer};
+use chronik_protocol::batch::BatchHeader;
 use chronik_protocol::batch::placeholder;
 use chronik_tier::{
     Aborted, CauseKind, ObjectBuilder, Pending, Trailer, Upload, UploadTimes, earlier_after,
@@ -17,6 +18,7 @@ use chronik_tier::{
 use chronik_types::{LeaderEpoch, Offset};
 use tokio::sync::OwnedSemaphorePermit;
 
+use super::erasure;
 use super::error::RoundError;
 use super::leader::{LeaderTier, replace};
 use super::writer::{Content, OBJECTS_PER_POINTER, PutFailure, Writer};
@@ -287,8 +289,18 @@ pub(super) async fn read(
             first: abort.first_offset.0,
             last: abort.last_offset.0,
         }));
+        let start = log.start();
+        let begins_below_start = |chunk: &Bytes| {
+            BatchHeader::parse(chunk).is_ok_and(|header| header.base_offset < start)
+        };
+        let has_deleted = from == start && fetched.chunks.first().is_some_and(begins_below_start);
+        let mut block: Bytes = tier.core.reader.run(move || fetched.chunks.concat().into()).await;
+        if has_deleted {
+            // Records that were trimmed before their upload must not reach the store with the rest of their batch.
+            block = erasure::from_start(tier, block, start).await?;
+        }
         let add = move || {
-            builder.push(fetched.chunks.concat().into());
+            builder.push(block);
             builder
         };
         builder = tier.core.reader.run(add).await;

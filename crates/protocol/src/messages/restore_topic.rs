@@ -21,6 +21,13 @@ messages! {
         keeps_newer: bool;
         validate_only: bool;
         newer_positions: Vec<NewerPosition<'a>>;
+        configs: Vec<RestoredSetting<'a>>, 0+ ignorable, tag 0;
+    }
+
+    /// A setting of the new topic.
+    struct RestoredSetting<'a> {
+        key: Cow<'a, str>;
+        value: Cow<'a, str>;
     }
 
     /// The offset of a group in one partition.
@@ -31,7 +38,7 @@ messages! {
     }
 
     /// The state of the action. Only the response that plans or begins a restore has its `plan`. `time_ms` is that of a
-    /// stored catalog.
+    /// stored catalog. A check of the backup has the `unsaved` offsets, and the `obstacle` to their upload if it knows one.
     struct RestoreTopicResponse<'a> {
         throttle_time_ms: i32;
         error_code: i16;
@@ -40,10 +47,13 @@ messages! {
         partitions_left: i32;
         time_ms: i64;
         plan: Option<TopicRestorePlan<'a>>;
+        unsaved: Vec<UnsavedOffsets>, 0+ ignorable, tag 0;
+        obstacle: Cow<'a, str>, 0+ ignorable, tag 1;
     }
 
     /// What a restore brings back. `time_ms` is that of the deletion or of the catalog, and `newest_ms` that of the newest
-    /// record. `groups` lacks those that the client may not describe.
+    /// record. `groups` lacks those that the client may not describe. `configs` are all own settings of the new topic,
+    /// by which retention removes `expired_offsets` in its first round.
     struct TopicRestorePlan<'a> {
         topic_id: Uuid;
         time_ms: i64;
@@ -57,6 +67,8 @@ messages! {
         groups: Vec<ResumedGroup<'a>>;
         hidden_groups: i32;
         faults: Vec<Cow<'a, str>>;
+        configs: Vec<RestoredSetting<'a>>, 0+ ignorable, tag 0;
+        expired_offsets: i64, 0+ ignorable, tag 1;
     }
 
     /// A group with the restored offsets that it has not read, and the newer ones that it reads a second time.
@@ -75,6 +87,8 @@ impl RestoreTopicRequest<'_> {
     pub const PREPARE_TRIM: i8 = 2;
     /// Stores a catalog with these uploads. Needs DELETE.
     pub const STORE_CATALOG: i8 = 3;
+    /// Uploads the partitions that this broker leads for a few seconds, and reports what the store lacks. Needs DELETE.
+    pub const CHECK_BACKUP: i8 = 4;
 }
 
 impl RestoreTopicResponse<'_> {

@@ -197,7 +197,8 @@ const NOT_RUN: &str = "\
     transaction abort, transaction describe, user block, user delete, user password, user unblock, version";
 
 /// Objects whose keys are data.
-const MAPS: [&str; 3] = [".summaries", ".phases", "connector describe .config"];
+const MAPS: [&str; 4] =
+    [".summaries", ".phases", "connector describe .config", "topic restore .configs"];
 
 pub fn of_healthy_cluster(cluster: &Cluster) -> Entries {
     for (name, text) in FILES {

@@ -38,6 +38,7 @@ const SAMPLES: &[&str] = &[
     "user/a",
     "producer_byte_rate",
     "producer_byte_rate=1",
+    "AAAAAAAAAAAAAAAAAAAAAQ",
 ];
 /// The beginnings of texts that only look like our commands.
 const OTHER_TEXTS: &[&str] = &[

@@ -69,3 +69,85 @@ fn rows_are_erased_by_key_and_by_value() {
     assert_eq!(rows(), 3);
     site.expect("table verify people --deep", 0, "No fault");
 }
+
+#[test]
+fn an_erasure_compares_json_and_counts_what_may_remain() {
+    let store = Store::new("erase-forms");
+    let site = store.start("erase-forms", &[]);
+    site.run("topic create people -c table.enable=true");
+    site.run(r#"produce people -k '{"id":42}' '{"mail":"zoë"}'"#);
+    site.run(r#"produce people -k zoë '{"mail":"bob"}'"#);
+    site.run(r#"produce people -k c -H to=zoë '{"mail":"cat"}'"#);
+    site.run(r#"produce people -k d '{"mail":"dan","note":"{\"cc\":\"zo\\u00eb\"}"}'"#);
+
+    site.expect(r#"table erase people --key '{ "id": 42 }' --dry-run"#, 0, "Would erase 1 row");
+    site.expect("table erase people --where mail=zoë --dry-run", 0, "also occurs in 3 other rows");
+    site.expect("table erase people --key zoë --dry-run", 0, "also occurs in 3 other rows");
+    site.expect("table erase people --key nobody --yes", 0, "Warning: no row matches");
+
+    crate::transactions::transact(&site.node, "open", ("people", "{}"), 0, || None);
+    site.run(r#"produce people -k late '{"mail":"eve"}'"#);
+    site.expect(
+        "table erase people --key late --yes",
+        0,
+        "has not read 2 offsets behind an open transaction",
+    );
+}
+
+#[test]
+fn trimmed_records_leave_their_segment_and_their_object_although_later_ones_stay() {
+    let store = Store::new("erase-trimmed");
+    // Only `tier sync` uploads, so that one object has the records on both sides of the trim.
+    let intervals = ["journal.erase.interval.ms=1000", "remote.log.upload.interval.ms=3600000"];
+    let site = store.start("erase-trimmed", &[&intervals[..], &[super::BACKUP]].concat());
+    site.run("topic create people -c retention.ms=365d -c compression.type=uncompressed");
+    site.run("produce people first-to-erase && printf '%s\\n' second-to-erase kept > batch");
+    site.run("produce people < batch");
+    crate::transactions::transact(&site.node, "shop", ("people", "aborted"), 0, || Some(false));
+    site.run("tier sync && chronik produce people last && chronik tier sync");
+    let [old_object] = files_with(&store.0.0, "-to-erase").try_into().unwrap();
+
+    site.run("topic trim people --before 2 --yes && chronik topic alter people -c segment.ms=1000");
+
+    let data = site.directory.0.join("data");
+    wait_for("the erasure on the disk", || files_with(&data, "-to-erase"), Vec::is_empty);
+    wait_for("the copy", || files_with(&store.0.0, "kept"), |objects| objects.len() == 2);
+    site.run("produce people sync && chronik tier sync");
+    // The collector would do this after the delete delay, which is at least an hour.
+    fs::remove_file(old_object).unwrap();
+    assert_eq!(files_with(&store.0.0, "-to-erase"), [""; 0]);
+    let committed = "--all --committed -q -f '%o %s,'";
+    assert_eq!(site.run(&format!("consume people {committed}")), "2 kept,5 last,6 sync,");
+    site.expect("tier verify --deep", 0, "No fault");
+
+    site.run("produce people more && chronik topic delete people --yes && chronik topic restore people --yes");
+    assert_eq!(site.run(&format!("consume people {committed}")), "2 kept,5 last,6 sync,7 more,");
+}
+
+#[test]
+fn a_node_deletes_the_log_of_a_topic_that_was_deleted_without_it_and_reports_other_orphans() {
+    let mut cluster = crate::program::Cluster::start("missed-deletion", &[]);
+    cluster.run("topic create gone moved -p 1 -r 3");
+    cluster.run("produce gone value");
+    cluster.run("produce moved moved-value");
+    cluster.stop(3);
+    cluster.run("topic delete gone --yes");
+    cluster.run("partition move moved:0 --to 1,2 --yes");
+
+    cluster.start_node(3, &[]);
+
+    cluster.retry_until("doctor", 0, "belongs to none of its replicas");
+    let data = cluster.directory.0.join("3");
+    let entries = fs::read_dir(&data).unwrap().map(|entry| entry.unwrap().path());
+    let strays: Vec<_> =
+        entries.filter(|path| path.to_str().unwrap().ends_with("-stray")).collect();
+    let [stray] = strays.try_into().unwrap();
+    assert_eq!(files_with(&stray, "moved-value").len(), 1);
+
+    fs::remove_dir_all(stray).unwrap();
+    wait_for(
+        "the end of the notice",
+        || cluster.run("cluster health"),
+        |text| !text.contains("-stray"),
+    );
+}

@@ -8,11 +8,11 @@ use super::{BACKUP, Store, json};
 use crate::{console::Browser, mirror::Site, transactions::transact};
 
 /// With these, only a deletion or a trim uploads records within a test.
-const LATE_UPLOADS: [&str; 3] =
+pub(super) const LATE_UPLOADS: [&str; 3] =
     [BACKUP, "remote.log.upload.interval.ms=900000", "remote.log.catalog.interval.ms=900000"];
-const VALUES: &str = "--all -q -f '%o %s,'";
+pub(super) const VALUES: &str = "--all -q -f '%o %s,'";
 
-fn with_orders(store: &Store, name: &str) -> Site {
+pub(super) fn with_orders(store: &Store, name: &str) -> Site {
     add_orders(store.start(name, &LATE_UPLOADS))
 }
 

@@ -1,0 +1,107 @@
+//! The settings of a restored topic, and what they do to its records.
+
+use chronik_config_keys::{ConfigMap, TableMode, TopicConfig, is_table_key};
+use chronik_controller::{ApiError, is_protected};
+use chronik_metadata::record::{TierPointer, TopicDefinition};
+use chronik_metadata::{MetadataImage, RECORD_VERSION, RELEASE_14_LEVEL, Topic};
+use chronik_protocol::messages::RestoreTopicRequest;
+use chronik_tier::{Cause, Retention};
+use chronik_types::{ErrorCode, TopicId};
+
+use super::{Tier, retention};
+
+const PROTECTION: &str = "deletion.protection";
+
+/// The settings of the source, with those of the request. A protection of the replaced topic continues.
+pub(super) fn of_new_topic(
+    tier: &Tier,
+    image: &MetadataImage,
+    request: &RestoreTopicRequest<'_>,
+    source: &TopicDefinition,
+    newer: Option<&Topic>,
+) -> Result<ConfigMap, ApiError> {
+    let mut configs = source.configs.clone();
+    if newer.is_some_and(|newer| is_protected(&tier.core.options.controller(), image, newer)) {
+        configs.insert(PROTECTION.to_owned(), "true".to_owned());
+    }
+
+    // The plan and the restore can reach different brokers, and an older one would ignore the settings.
+    if !request.configs.is_empty() && image.feature(RECORD_VERSION) < Some(RELEASE_14_LEVEL) {
+        let message = "A restore with settings needs a finished upgrade; run `chronik cluster finish-upgrade`.";
+        return Err(ApiError::new(ErrorCode::UnsupportedVersion, message));
+    }
+    for setting in &request.configs {
+        let key = &*setting.key;
+        if key == "cleanup.policy" || key.starts_with("remote.") || is_table_key(key) {
+            let message = format!(
+                "A restore cannot change {key}, because the saved objects depend on it. Change it afterwards with \
+                 `chronik topic alter`."
+            );
+            return Err(ApiError::new(ErrorCode::InvalidConfig, message));
+        }
+        configs.insert(key.to_owned(), setting.value.to_string());
+    }
+    Ok(configs)
+}
+
+fn resolve(tier: &Tier, image: &MetadataImage, configs: &ConfigMap) -> TopicConfig {
+    let options = tier.core.options.controller();
+    options.with_layers(image, configs, |layers| TopicConfig::resolve(&layers))
+}
+
+/// Refuses to join two topics whose keys are in different partitions, if a later record of a key must replace an
+/// earlier one. Both would stay, and a tombstone would remove only one.
+pub(super) fn check_keys(
+    tier: &Tier,
+    image: &MetadataImage,
+    (source_id, source): (TopicId, &TopicDefinition),
+    newer: &Topic,
+) -> Result<(), ApiError> {
+    let name = &newer.name;
+    let table = image.table(name).map(|table| &table.pointer);
+    let has_keyed_table =
+        table.and_then(|table| TableMode::named(&table.mode)).is_some_and(TableMode::is_keyed);
+    let is_compacted = resolve(tier, image, &source.configs).cleanup_policy.compact;
+    let partitions = newer.partitions.len();
+    if usize::try_from(source.partitions) == Ok(partitions) || !(is_compacted || has_keyed_table) {
+        return Ok(());
+    }
+
+    let newer_id = newer.id;
+    let message = format!(
+        "The deleted topic {name} had {} partitions, and the newer one has {partitions}. A key could be in two \
+         partitions, and keep an old value. Stop the producers, and copy the newer records by their keys instead: \
+         `chronik topic delete {name}`, `chronik topic restore {name} --id={source_id}`, \
+         `chronik topic restore {name} --id={newer_id} --as {name}-newer`, and `chronik topic copy {name}-newer {name}`.",
+        source.partitions
+    );
+    Err(ApiError::new(ErrorCode::PolicyViolation, message))
+}
+
+/// The number of restored offsets that the first round of retention would remove.
+pub(super) async fn expired_offsets(
+    tier: &Tier,
+    image: &MetadataImage,
+    configs: &ConfigMap,
+    pointers: Vec<&TierPointer>,
+) -> Result<i64, Cause> {
+    let config = resolve(tier, image, configs);
+    if !config.cleanup_policy.delete {
+        return Ok(0);
+    }
+
+    let first_round =
+        i64::try_from(tier.core.options.retention_check.as_millis()).unwrap_or(i64::MAX);
+    let limits = Retention {
+        ms: config.retention_ms,
+        bytes: config.retention_bytes,
+        now_ms: tier.core.storage.cleanup_time().0.saturating_add(first_round),
+        later_bytes: 0,
+        held_from: i64::MAX,
+    };
+    let mut expired = 0;
+    for pointer in pointers {
+        expired += retention::trim(tier, &limits, pointer).await?.log_start - pointer.log_start;
+    }
+    Ok(expired)
+}
