@@ -40,6 +40,15 @@ impl Deletion {
         Self::Unlink(path)
     }
 
+    /// Whether this deletion has yet to rename `dir`.
+    fn renames(&self, dir: &Path) -> bool {
+        match self {
+            Self::DropPending { dir: of, .. } => of.as_deref() == Some(dir),
+            Self::Rename(of) => **of == *dir,
+            Self::Unlink(_) => false,
+        }
+    }
+
     pub(crate) fn is_ready(&self) -> bool {
         match self {
             Self::DropPending { log, ticket, .. } => {
@@ -68,6 +77,16 @@ impl Volume {
         self.delete_found(partition, || {
             self.shared.dirs.find_partition(&self.shared.env, partition)
         })
+    }
+
+    /// As [`Volume::delete_log`], for a log whose name a newer topic can already use. Blocks.
+    ///
+    /// # Errors
+    /// See [`LogError`].
+    pub fn delete_orphaned_log(&self, partition: TopicPartition) -> Result<(), LogError> {
+        // The first flush of that topic must not replace the directory between its search and the deletion.
+        let _files = self.shared.file_locks.all();
+        self.delete_log(partition)
     }
 
     /// As [`Volume::delete_log`]. `find_dir` returns the directory of a log that is not open.
@@ -177,8 +196,14 @@ impl Volume {
         registry.by_id.insert(id, Arc::clone(&log));
         registry.dropping.insert(partition, id);
         drop(registry);
-        // A log that was never flushed has no valid directory.
-        let dir = recovered.flushed.and_then(|_| find_dir());
+
+        // A log that was never flushed can have a directory too: from a crash in its first flush, or from an earlier
+        // log of the partition, which has its own deletion.
+        let is_own = |dir: &Arc<Path>| {
+            recovered.flushed.is_some()
+                || !self.shared.deletions.lock().iter().any(|deletion| deletion.renames(dir))
+        };
+        let dir = find_dir().filter(is_own);
         if let Some(written) = &mut log.lock().written {
             written.segments.dir = dir;
         }
@@ -285,12 +310,8 @@ impl SharedVolume {
     /// to no deleted log.
     pub(crate) fn rename_deleted_dir(&self, dir: &Path) -> Result<bool, DiskError> {
         let mut deletions = self.deletions.lock();
-        let is_of_dir = |deletion: &&mut Deletion| match deletion {
-            Deletion::DropPending { dir: of, .. } => of.as_deref() == Some(dir),
-            Deletion::Rename(of) => **of == *dir,
-            Deletion::Unlink(_) => false,
-        };
-        let Some(deletion) = deletions.iter_mut().find(is_of_dir) else { return Ok(false) };
+        let found = deletions.iter_mut().find(|deletion| deletion.renames(dir));
+        let Some(deletion) = found else { return Ok(false) };
         let renamed = self.rename_dir(dir, DELETE_SUFFIX)?;
         if let Deletion::DropPending { dir, .. } = deletion {
             *dir = None;

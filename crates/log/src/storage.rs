@@ -352,6 +352,16 @@ impl Storage {
         }
     }
 
+    /// As [`Volume::delete_orphaned_log`].
+    ///
+    /// # Errors
+    /// See [`LogError`].
+    pub fn delete_orphaned_log(&self, partition: TopicPartition) -> Result<(), LogError> {
+        self.volume_of(partition)
+            .ok_or(LogError::NotFound(partition))?
+            .delete_orphaned_log(partition)
+    }
+
     /// As [`Volume::retire_orphaned_log`].
     ///
     /// # Errors

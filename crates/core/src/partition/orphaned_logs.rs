@@ -86,7 +86,7 @@ impl OrphanedLogs {
 async fn delete(core: &Core, tp: TopicPartition) -> bool {
     core.partitions.close(tp);
     let storage = core.storage.clone();
-    let deleted = chronik_env::blocking(move || storage.delete_log(tp)).await;
+    let deleted = chronik_env::blocking(move || storage.delete_orphaned_log(tp)).await;
     deleted
         .inspect(|()| tracing::info!(%tp, "deleted the log of a topic that was deleted meanwhile"))
         .is_ok()

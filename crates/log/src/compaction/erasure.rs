@@ -13,6 +13,7 @@ use bytes::Bytes;
 use chronik_protocol::batch::{BatchHeader, without_records_before};
 use chronik_types::Offset;
 
+use crate::compaction::aborted::AbortedRange;
 use crate::compaction::batch_source::BatchSource;
 use crate::compaction::candidate::Candidate;
 use crate::compaction::rewriter::CompactedBatch;
@@ -62,6 +63,9 @@ impl Log {
             return Ok(None);
         };
 
+        // The markers below the start stay too, so the new transaction index needs all entries of the old one.
+        let aborted =
+            AbortedRange::new(self.aborted_in_segment(&view, first, first.segment.base)?);
         let segment = ClosedSegment {
             base: first.segment.base,
             end: first.end,
@@ -83,7 +87,8 @@ impl Log {
             options,
         };
         let is_free = self.shared.compactions.exclude(id);
-        Ok(is_free.then(|| Compaction::erasing(id, candidate, Erasure::new(segment, start))))
+        Ok(is_free
+            .then(|| Compaction::erasing(id, candidate, Erasure::new(segment, start, aborted))))
     }
 
     /// Lets the next flush close the active segment if the log starts in it. Recovery truncates that segment to its
@@ -103,14 +108,16 @@ impl Log {
 pub(crate) struct Erasure {
     segment: ClosedSegment,
     start: Offset,
+    /// The transactions that the markers of the segment have aborted.
+    aborted: AbortedRange,
     source: BatchSource,
     /// `None` until a deleted record is found. After a restart, the segment can be erased already.
     output: Option<SegmentOutput>,
 }
 
 impl Erasure {
-    fn new(segment: ClosedSegment, start: Offset) -> Self {
-        Self { segment, start, source: BatchSource::new([&segment]), output: None }
+    fn new(segment: ClosedSegment, start: Offset, aborted: AbortedRange) -> Self {
+        Self { segment, start, aborted, source: BatchSource::new([&segment]), output: None }
     }
 
     /// Reads and writes batches until the step has processed enough `bytes`. Returns whether the erasure is complete.
@@ -141,8 +148,7 @@ impl Erasure {
             };
 
             let is_marker = header.attributes.is_control();
-            let aborted =
-                is_marker.then(|| self.source.aborted().ended_at(header.last_offset())).flatten();
+            let aborted = is_marker.then(|| self.aborted.ended_at(header.last_offset())).flatten();
             let batch = erased.unwrap_or(batch);
             let header = BatchHeader::of(&batch).map_err(CompactionError::unreadable(&header))?;
             *bytes += batch.len() as u64;

@@ -391,7 +391,10 @@ fn cached_appends_before_a_handover_do_not_wait_for_the_target() {
     }));
     append(&log, 3);
     node.storage.request_dir_move(tp(0), "topic", Path::new(B)).unwrap();
-    assert_eq!(node.storage.begin_dir_move(log).step(1).unwrap(), DirMoveStep::JournalPending);
+    assert_eq!(
+        node.storage.begin_dir_move(log).step(1 << 20).unwrap(),
+        DirMoveStep::JournalPending
+    );
     node.sync(0);
     assert_eq!(verified_end(&Node::primary(&node.crash(CrashKind::PowerCut)).open(tp(0))), 3);
 }

@@ -63,9 +63,14 @@ fn only_the_records_below_the_start_leave_the_disk() {
         let start = disk_log.log.start();
         let mut expected = offsets_on_disk(&disk_log.disk);
         expected.retain(|offset| *offset >= start);
+        let aborted = |disk: &SimDisk| {
+            disk.read(format!("{DIR}/00000000000000000000.txnindex").as_ref(), 1 << 20).ok()
+        };
+        let earlier = aborted(&disk_log.disk);
 
         erase(&mut disk_log).unwrap();
 
+        assert_eq!(aborted(&disk_log.disk), earlier, "seed {seed}");
         assert_eq!(offsets_on_disk(&disk_log.disk), expected, "seed {seed}");
         assert_eq!(disk_log.log.erased_end(), start, "seed {seed}");
         check_values(&generated, &disk_log);
