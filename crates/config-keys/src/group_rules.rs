@@ -125,7 +125,7 @@ mod tests {
             ("no.such.key", "1", "Unknown group config name"),
             ("consumer.session.timeout.ms", "44999", "range 45000 to 60000"),
             ("share.delivery.count.limit", "11", "range 2 to 10"),
-            ("streams.num.standby.replicas", "3", "range 0 to 2"),
+            ("streams.num.standby.replicas", "3", "less than or equal to 2"),
             ("share.session.timeout.ms", "5000", "greater than share.heartbeat.interval.ms"),
             ("share.auto.offset.reset", "none", "'earliest', 'latest'"),
             ("share.retry.delay.ms", "-1", "at least 0"),

@@ -152,6 +152,8 @@ struct Driver<'c, S: ?Sized, Io> {
     /// close there are none, because the close is read after the last complete frame.
     handles_backlog: bool,
     call: Option<Call<'c>>,
+    /// The next request, while it waits for the earlier responses.
+    held: Option<RequestFrame>,
     /// The first frame, if another node sent it.
     hello: Option<RequestFrame>,
     reader: FrameReader,
@@ -198,6 +200,7 @@ impl<'c, S: Service + ?Sized, Io: Socket> Driver<'c, S, Io> {
             phase: ConnectionPhase::Serving,
             handles_backlog: false,
             call: None,
+            held: None,
             hello: None,
             responses: ResponseQueue::default(),
             writer: ResponseWriter::default(),
@@ -285,9 +288,14 @@ impl<'c, S: Service + ?Sized, Io: Socket> Driver<'c, S, Io> {
             if self.is_throttled(cx) {
                 return ReadStatus::Pending;
             }
-            let Poll::Ready(frame) = self.poll_request(cx) else {
+            let next = self.held.take().map_or_else(|| self.poll_request(cx), Poll::Ready);
+            let Poll::Ready(frame) = next else {
                 return ReadStatus::Pending;
             };
+            if !self.responses.is_empty() && self.service.waits_for_earlier_responses(&frame) {
+                self.held = Some(frame);
+                return ReadStatus::LimitReached;
+            }
             *budget -= 1;
             if self.is_hello(&frame) {
                 self.hello = Some(frame);
@@ -430,7 +438,7 @@ impl<'c, S: Service + ?Sized, Io: Socket> Driver<'c, S, Io> {
 
     /// The close reason, when the connection has no work left.
     fn finished_reason(&self) -> Option<CloseReason> {
-        if self.call.is_some() || self.handles_backlog {
+        if self.call.is_some() || self.held.is_some() || self.handles_backlog {
             return None;
         }
         match self.phase {
@@ -445,6 +453,7 @@ impl<'c, S: Service + ?Sized, Io: Socket> Driver<'c, S, Io> {
     fn limit_reached(&self) -> bool {
         self.responses.len() >= self.in_flight_max
             || self.writer.bytes() >= self.send_queue_bytes_max
+            || (self.held.is_some() && !self.responses.is_empty())
     }
 
     fn poll_timer(&mut self, cx: &mut Context<'_>) -> Poll<CloseReason> {

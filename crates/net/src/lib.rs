@@ -21,7 +21,7 @@
 //! **Invariants**
 //! - Responses are sent in the order of the requests.
 //! - `Service::call` runs for one request of a connection at a time, in request order. Only
-//!   [`ServiceResponse::Deferred`] responses are awaited concurrently.
+//!   [`ServiceResponse::Deferred`] responses are awaited concurrently, unless [`Service::waits_for_earlier_responses`].
 //! - A buffer longer than 4 KiB requires a reservation of [`RequestMemory`]. Beyond the first 64 KiB,
 //!   buffers grow only as bytes arrive. Outside of the reservation, a connection holds at most one read
 //!   (32 KiB).

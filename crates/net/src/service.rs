@@ -30,6 +30,12 @@ pub trait Service: Send + Sync + 'static {
         frame: RequestFrame,
     ) -> Pin<Box<dyn Future<Output = ServiceResponse> + Send + 's>>;
 
+    /// Whether the call for this request must wait until the earlier responses of its connection are complete.
+    fn waits_for_earlier_responses(&self, frame: &RequestFrame) -> bool {
+        let _ = frame;
+        false
+    }
+
     /// The maximum number of connections per second from an address; `None` without a quota.
     fn connection_rate(&self, address: IpAddr) -> Option<f64> {
         let _ = address;

@@ -59,6 +59,7 @@ mod retention;
 mod schema_tools;
 mod separate_controllers;
 mod setup_slips;
+mod single_requests;
 mod startup;
 mod support;
 mod teams;

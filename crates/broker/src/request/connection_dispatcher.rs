@@ -33,6 +33,7 @@ use chronik_peer::{
     BoxFuture, Channel, HandshakeRejection, Hello, Identity, Message, PeerService, PeerStream,
     Peers,
 };
+use chronik_protocol::api::ApiKey;
 use chronik_raft::bootstrap::ProbeResponder;
 use chronik_security::Principal;
 use chronik_security::quota::Quota;
@@ -201,6 +202,12 @@ impl Service for ConnectionDispatcher {
                 None => ServiceResponse::CloseConnection,
             }
         })
+    }
+
+    /// An end offset must not be older than that in the response to a waiting fetch before it. Java's consumer would
+    /// compute a negative lag, and Kafka Streams then stops the task until another record arrives.
+    fn waits_for_earlier_responses(&self, frame: &RequestFrame) -> bool {
+        frame.bytes.starts_with(&ApiKey::ListOffsets.code().to_be_bytes())
     }
 
     fn connection_rate(&self, address: IpAddr) -> Option<f64> {

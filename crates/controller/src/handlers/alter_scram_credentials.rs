@@ -45,9 +45,12 @@ pub(super) fn handle(
     for (user, changes) in changes {
         let result = match changes.as_slice() {
             [change] => check(update, change),
-            _ => Err(ApiError::new(
-                ErrorCode::DuplicateResource,
-                "A user credential cannot be altered twice in the same request",
+            // As in Kafka, the fault of one change is the more specific answer.
+            _ => changes.iter().try_for_each(|change| check_names(change).map(drop)).and(Err(
+                ApiError::new(
+                    ErrorCode::DuplicateResource,
+                    "A user credential cannot be altered twice in the same request",
+                ),
             )),
         };
         if let (Ok(()), Some(change)) = (&result, changes.first()) {
@@ -58,15 +61,19 @@ pub(super) fn handle(
     results
 }
 
+/// Checks the user and the mechanism, and returns the latter.
+fn check_names(change: &ScramChange) -> Result<ScramMechanism, ApiError> {
+    if change.user.is_empty() {
+        return Err(ApiError::new(ErrorCode::UnacceptableCredential, "Username must not be empty"));
+    }
+    ScramMechanism::from_code(change.mechanism).ok_or_else(|| {
+        ApiError::new(ErrorCode::UnsupportedSaslMechanism, "Unknown SCRAM mechanism")
+    })
+}
+
 fn check(update: &MetadataUpdate, change: &ScramChange) -> Result<(), ApiError> {
     let reject = |message: &str| Err(ApiError::new(ErrorCode::UnacceptableCredential, message));
-    if change.user.is_empty() {
-        return reject("Username must not be empty");
-    }
-    let Some(mechanism) = ScramMechanism::from_code(change.mechanism) else {
-        let message = "Unknown SCRAM mechanism";
-        return Err(ApiError::new(ErrorCode::UnsupportedSaslMechanism, message));
-    };
+    let mechanism = check_names(change)?;
     match &change.credential {
         Some(credential) if credential.iterations < ITERATIONS_MIN => reject("Too few iterations"),
         Some(credential) if credential.iterations > ITERATIONS_MAX => reject("Too many iterations"),

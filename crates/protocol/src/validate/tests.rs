@@ -287,7 +287,7 @@ fn number_of_record_errors_is_limited() {
     let rejected =
         validate_batch(batch_of(&many), &BatchRules { compacted: true, ..rules() }).unwrap_err();
     assert_eq!(rejected.record_errors.len(), MAX_RECORD_ERRORS);
-    assert!(rejected.message.contains("1000"));
+    assert!(rejected.message.ends_with("a missing key"), "{}", rejected.message);
 }
 
 #[test]

@@ -198,7 +198,7 @@ pub struct Cluster {
     /// The ports for clients and for other nodes.
     pub ports: Vec<(u16, u16)>,
     pub nodes: Vec<Option<Process>>,
-    /// The number of the first nodes that are in `controller.quorum.voters`.
+    /// The highest number of the first nodes that are in `controller.quorum.voters`.
     voters: usize,
     /// That of the first node.
     registry: String,
@@ -213,7 +213,7 @@ impl Cluster {
             directory: Directory::new(name),
             ports: (0..nodes).map(|_| (free_port(), free_port())).collect(),
             nodes: (0..nodes).map(|_| None).collect(),
-            voters: nodes,
+            voters: 3,
             registry: registry_url(settings),
             timer_divisor: 1,
         }
