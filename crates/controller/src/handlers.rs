@@ -38,7 +38,7 @@ pub use alter_configs::{
 pub use alter_console_session::{AlterConsoleSession, CONSOLE_SESSIONS_LEVEL, SessionVersion};
 pub use alter_mirror::{
     AlterMirror, CopiedQuota, CopiedTopic, Declaration, ExemptionMarks, LEADER_EPOCH_STEP,
-    MirrorChange, PartitionFact, PartitionReport, Refusals,
+    MirrorChange, PartitionFact, PartitionReport, Refusals, is_of_moved_topic,
 };
 pub use alter_offline_replicas::AlterOfflineReplicas;
 pub use alter_partition::{

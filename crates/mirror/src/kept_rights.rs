@@ -173,6 +173,15 @@ impl LocalRights<'_> {
         kept
     }
 
+    /// The denials of these principals, each for exactly one of the `topics`. A topic that has moved after a principal
+    /// lacks them, because they were local already; it needs them before the principal follows the source again.
+    #[must_use]
+    pub fn denials(&self, principals: &MovedPrincipals, topics: &BTreeSet<String>) -> KeptRights {
+        let is_denial = |acl: &&Acl| acl.permission == Permission::Deny && principals.has_acl(acl);
+        let acls = self.acls.iter().filter(is_denial).flat_map(|acl| narrowed(acl, Topic, topics));
+        KeptRights { acls: acls.collect(), ..KeptRights::default() }
+    }
+
     /// The roles that have a member among `moving`, and none outside `moving` and `moved`. Each has its type.
     #[must_use]
     pub fn own_roles(&self, moving: &MovedPrincipals, moved: &MovedPrincipals) -> Vec<String> {

@@ -60,7 +60,10 @@ pub(super) async fn block(context: &Context, args: &BlockArgs) -> Result<()> {
             context.confirm_change(&format!("Block user {name}."), args.options.yes)?;
             require_all(acls::add(&client, entries).await?)?;
         }
-        return context.output.message(&format!("User {name} is blocked already.\n"));
+        let effect = if args.options.dry_run { "then could not" } else { "cannot" };
+        return context.output.message(&format!(
+            "User {name} is blocked already. The source of a mirror {effect} end this block.\n"
+        ));
     }
 
     // It asks for no confirmation, because the name is right for a user whose rights all come from groups.

@@ -20,7 +20,7 @@ use chronik_security::acl::{Acl, RoleEntry};
 use chronik_security::quota::EntityPart;
 use chronik_types::{ErrorCode, LeaderEpoch, PartitionId, TopicId, TopicPartition, Uuid};
 
-pub use self::declarations::{Declaration, ExemptionMarks};
+pub use self::declarations::{Declaration, ExemptionMarks, is_of_moved_topic};
 pub(super) use self::topics::TopicCreation;
 use crate::deletions::check_unprotected;
 use crate::error::ApiError;

@@ -105,7 +105,7 @@ pub(super) struct PartitionStatus {
     pub last_batch: Option<LastBatch>,
 }
 
-/// The last batch that is not a placeholder.
+/// The last batch that is not a placeholder, unless it begins below the start.
 #[derive(Clone, Copy, PartialEq, Eq, prost::Message)]
 pub(super) struct LastBatch {
     #[prost(sint64, tag = "1")]
@@ -223,6 +223,8 @@ async fn partition_status(
         true => last_batch(&mirrors.core, &copy.partition.log, local.end).await.ok()?,
         false => None,
     };
+    // Either cluster can have erased the trimmed records of a batch across the start, so its CRC proves nothing.
+    let last = last.filter(|last| last.base_offset >= local.start);
 
     let source_end = state.source_end(copy.tp());
     let lag_time = copy.state.lock().lag_time(now);

@@ -3,6 +3,7 @@
 use serde_json::{Value, json};
 
 use super::{Site, start_pair, start_pair_with_default_timers};
+use crate::{single_requests::produce_batch, wait::wait_for};
 
 /// `shop` writes orders. `billing` reads them, and writes invoices. A nightly job reads those.
 fn start_applications((source, local): (Site, Site)) -> (Site, Site) {
@@ -299,4 +300,43 @@ fn the_entries_of_a_moved_topic_and_a_block_outlast_the_cleanup_of_the_source() 
     assert!(!local.allows("analyst read topic:salaries"));
     assert!(local.allows("anyone describe topic:salaries"));
     local.expect("user block thief --dry-run", 0, "blocked already");
+}
+
+#[test]
+fn a_user_that_follows_the_source_again_keeps_its_denials_of_moved_topics() {
+    let (source, local) = start_pair("follow-denial");
+    source.run("produce salaries 1 && chronik acl grant ann read,describe 'topic:*'");
+    source.run("acl grant ann read topic:salaries --deny");
+    source.run("acl grant ann describe 'topic:sal*' --deny");
+    local.run("mirror create old --from source");
+    wait_for_rights(&source, &local, "first-marker");
+    local.retry_until("mirror move old --user ann --topic salaries --dry-run", "No obstacle");
+    local.run("mirror move old --user ann --yes && chronik mirror move old --topic salaries --yes");
+    source.run("acl revoke ann --deny");
+
+    local.run("mirror follow old --user ann --yes");
+
+    wait_for_rights(&source, &local, "second-marker");
+    assert!(local.allows("ann describe topic:sales"));
+    assert!(!local.allows("ann read topic:salaries"));
+    assert!(!local.allows("ann describe topic:salaries"));
+}
+
+#[test]
+fn a_copy_that_has_erased_a_part_of_its_last_batch_is_verified_and_promoted() {
+    let local =
+        Site::start_with_short_timers("erased-batch", &["log.retention.check.interval.ms=200"]);
+    let (source, local) = super::add_source("erased-batch", local);
+    source.run("topic create people");
+    produce_batch(&source, "people", &["to-erase", "kept"]);
+    local.run("mirror create old --from source");
+    local.retry_until("consume people --all", "kept");
+
+    source
+        .run("topic trim people --before 1 --yes && chronik topic alter people -c segment.ms=1000");
+    let segment = || local.shell("grep -aoh -e to-erase -e kept data/people-0/*.log").text;
+    wait_for("the erasure", segment, |values| values.trim() == "kept");
+
+    local.expect("mirror verify old", 0, "No difference");
+    local.expect("mirror promote old --yes --wait 60s", 0, "Promoted 1 topic");
 }

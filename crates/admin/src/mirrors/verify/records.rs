@@ -4,8 +4,8 @@ use std::{ops::Range, time::Duration};
 
 use bytes::Bytes;
 use chronik_client::{Error, PartitionName};
-use chronik_protocol::batch::{BatchHeader, batches};
-use chronik_types::ErrorCode;
+use chronik_protocol::batch::{BatchHeader, batches, records};
+use chronik_types::{ErrorCode, Offset, Timestamp};
 use futures_util::future::try_join;
 
 use super::{Pair, STALL, Side};
@@ -15,6 +15,7 @@ use crate::{
 };
 
 const FETCH_BYTES: i32 = 4 << 20;
+const DECOMPRESSED_BYTES_MAX: usize = 256 << 20;
 /// The pause after a response without records.
 const PAUSE: Duration = Duration::from_millis(200);
 
@@ -32,7 +33,7 @@ pub(super) async fn compare(pair: &Pair<'_>, range: Range<i64>) -> Result<Option
             match try_join(theirs.next(), own.next()).await {
                 Ok((None, None)) => return Ok(None),
                 Ok((theirs, own)) => {
-                    if let Some(text) = difference(theirs.as_ref(), own.as_ref()) {
+                    if let Some(text) = difference(theirs.as_ref(), own.as_ref(), from) {
                         return Ok(Some(text));
                     }
                 }
@@ -52,7 +53,7 @@ pub(super) async fn compare(pair: &Pair<'_>, range: Range<i64>) -> Result<Option
 }
 
 /// The leader epoch is not compared: the copy raises one that is below that of the preceding batch.
-fn difference(theirs: Option<&Batch>, own: Option<&Batch>) -> Option<String> {
+fn difference(theirs: Option<&Batch>, own: Option<&Batch>, start: i64) -> Option<String> {
     let offset = |batch: Option<&Batch>| batch.map_or(i64::MAX, |(header, _)| header.base_offset.0);
     let [their_content, own_content] =
         [theirs, own].map(|batch| batch.and_then(|(_, bytes)| bytes.get(MAGIC_AT..)));
@@ -64,9 +65,45 @@ fn difference(theirs: Option<&Batch>, own: Option<&Batch>) -> Option<String> {
             Some(format!("only this cluster has the batch at offset {own}"))
         }
         (both, _) => {
-            (their_content != own_content).then(|| format!("the batches at offset {both} differ"))
+            // Either cluster can have erased the trimmed records of a batch that begins below the start.
+            let has_same_rest = || {
+                let [theirs, own] = [theirs, own].map(|batch| records_from(&batch?.1, start));
+                both < start && theirs.is_some() && theirs == own
+            };
+            let is_same = their_content == own_content || has_same_rest();
+            (!is_same).then(|| format!("the batches at offset {both} differ"))
         }
     }
+}
+
+/// All that a consumer gets of a record.
+#[derive(PartialEq, Eq)]
+struct Record {
+    offset: Offset,
+    timestamp: Timestamp,
+    key: Option<Vec<u8>>,
+    value: Option<Vec<u8>>,
+    headers: Vec<(Vec<u8>, Option<Vec<u8>>)>,
+}
+
+/// The records of a batch from the offset `start` on; `None` if they cannot be read.
+fn records_from(batch: &[u8], start: i64) -> Option<Vec<Record>> {
+    let mut rest = Vec::new();
+    for record in records(batch, DECOMPRESSED_BYTES_MAX).ok()?.iter() {
+        let record = record.ok()?;
+        if record.offset.0 < start {
+            continue;
+        }
+        let headers = record.headers.map(|header| (header.key.into(), header.value.map(Vec::from)));
+        rest.push(Record {
+            offset: record.offset,
+            timestamp: record.timestamp,
+            key: record.key.map(Vec::from),
+            value: record.value.map(Vec::from),
+            headers: headers.collect(),
+        });
+    }
+    Some(rest)
 }
 
 struct Cursor<'c> {
@@ -125,8 +162,8 @@ impl Cursor<'_> {
 
 #[cfg(test)]
 mod tests {
-    use chronik_protocol::batch::BatchBuilder;
-    use chronik_types::{LeaderEpoch, Offset, Timestamp};
+    use chronik_protocol::batch::{BatchBuilder, without_records_before};
+    use chronik_types::LeaderEpoch;
 
     use super::*;
 
@@ -140,10 +177,29 @@ mod tests {
 
     #[test]
     fn all_of_a_batch_counts_except_its_leader_epoch() {
-        let with = |own: Option<Batch>| difference(batch(5, 1, b"a").as_ref(), own.as_ref());
+        let with = |own: Option<Batch>| difference(batch(5, 1, b"a").as_ref(), own.as_ref(), 0);
         assert_eq!(with(batch(5, 2, b"a")), None);
         assert_eq!(with(batch(5, 1, b"b")).unwrap(), "the batches at offset 5 differ");
         assert_eq!(with(batch(4, 1, b"a")).unwrap(), "only this cluster has the batch at offset 4");
         assert_eq!(with(None).unwrap(), "only the source has the batch at offset 5");
+    }
+
+    #[test]
+    fn only_the_records_from_the_start_on_count_in_the_first_batch() {
+        let erased_before = |start, last: &[u8]| {
+            let mut builder = BatchBuilder::new();
+            for value in [b"trimmed".as_slice(), b"kept", last] {
+                builder.append(Timestamp(1), None, Some(value), &[]).unwrap();
+            }
+            let whole = builder.build().unwrap();
+            let erased = without_records_before(&whole, Offset(start), 1_000).unwrap();
+            let bytes = erased.unwrap_or(whole).freeze();
+            (BatchHeader::of(&bytes).unwrap(), bytes)
+        };
+        let differs = |own| difference(Some(&erased_before(0, b"a")), Some(&own), 1).is_some();
+
+        assert!(!differs(erased_before(1, b"a")));
+        assert!(differs(erased_before(1, b"b")));
+        assert!(differs(erased_before(2, b"a")));
     }
 }

@@ -2,9 +2,10 @@
 //!
 //! **Invariant:** no right of a moved principal has the mark of a copy.
 
-use chronik_metadata::record::{ClientQuota, Marked};
+use chronik_metadata::record::{ClientQuota, Marked, MirrorState};
+use chronik_metadata::{MetadataImage, Mirror};
 use chronik_mirror::MovedPrincipals;
-use chronik_security::acl::{Acl, RoleEntry};
+use chronik_security::acl::{Acl, PatternType, ResourceType, RoleEntry};
 
 use crate::error::ApiError;
 use crate::metadata_update::MetadataUpdate;
@@ -64,7 +65,8 @@ pub(super) fn declare(
             rights.push(Marked::Quota(ClientQuota::new(entity, *quota, None)));
         }
     } else {
-        let acls = image.acls().iter().filter(|acl| changed.has_acl(acl));
+        let follows = |acl: &Acl| changed.has_acl(acl) && !is_of_moved_topic(&image, mirror, acl);
+        let acls = image.acls().iter().filter(follows);
         rights.extend(acls.map(|acl| Marked::Acl((&acl).into())));
 
         // A membership stays local while its role or its member has moved.
@@ -81,6 +83,18 @@ pub(super) fn declare(
     }
     update.push_all(rights.into_iter().map(|right| mark(name, right, !has_moved)));
     Ok(())
+}
+
+/// Whether an entry is for exactly one topic that has moved. It stays local, also if its user follows the source again.
+#[must_use]
+pub fn is_of_moved_topic(image: &MetadataImage, mirror: &Mirror, acl: &Acl) -> bool {
+    let names_topic =
+        acl.resource_type == ResourceType::Topic && acl.pattern_type == PatternType::Literal;
+    let topic = image.topic_named(&acl.resource).filter(|_| names_topic);
+    topic.and_then(|topic| topic.mirror.as_deref()).is_some_and(|mirrored| {
+        mirrored.record.mirror == mirror.definition.name
+            && mirrored.record.state() != MirrorState::Copying
+    })
 }
 
 pub(super) fn exempt(

@@ -5,7 +5,9 @@
 
 use std::collections::BTreeSet;
 
-use chronik_controller::{ApiError, Declaration, MirrorChange, check_moves_level};
+use chronik_controller::{
+    ApiError, Declaration, MirrorChange, check_moves_level, is_of_moved_topic,
+};
 use chronik_metadata::record::MirrorState;
 use chronik_metadata::{MetadataImage, Mirror};
 use chronik_mirror::{
@@ -88,6 +90,11 @@ impl Command<'_> {
             vec![format!("The removed rights are unknown. {}", cause.text)]
         }));
 
+        let moved_topics = local_rights::declarations(self.image, self.mirror).topics;
+        let denials = self
+            .decide(self.image, self.mirror, |rights| rights.denials(&principals, &moved_topics));
+        self.keep(&denials).await?;
+
         self.send(MirrorChange::Declare(Declaration {
             principals: Vec::from_iter(principals.0),
             groups: Vec::new(),
@@ -133,6 +140,7 @@ impl Command<'_> {
 
         let own = self.image.acls();
         let acls = own.iter().filter(|acl| principals.has_acl(acl) && !their_acls.contains(acl));
+        let acls = acls.filter(|acl| !is_of_moved_topic(self.image, self.mirror, acl));
         let entries = own
             .roles()
             .entries()

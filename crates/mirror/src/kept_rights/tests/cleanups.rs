@@ -141,7 +141,7 @@ proptest! {
     #![proptest_config(ProptestConfig::with_cases(2_000))]
 
     #[test]
-    fn nobody_gains_a_right_on_a_moved_topic(
+    fn no_user_gains_a_right_on_a_moved_topic(
         texts in proptest::collection::vec(
             r"(allow|allow|deny) (User:a|User:b|User:\*|Role:r|Role:s) (Read|Delete|All) Topic (pay|pay\*|\*|orders)",
             0..6,
