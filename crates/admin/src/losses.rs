@@ -31,7 +31,7 @@ use crate::{
 /// The number of topics that are looked up together, so that a distant cluster does not cost a round trip for each.
 pub const LOOKUPS_AT_ONCE: usize = 32;
 /// The time limit of each lookup.
-const LOOKUP_TIMEOUT: Duration = Duration::from_secs(10);
+pub(crate) const LOOKUP_TIMEOUT: Duration = Duration::from_secs(10);
 
 /// One line for each topic, about its records, its readers and its table.
 pub async fn of_topics(client: &Client, topics: &[Topic]) -> String {
@@ -51,7 +51,7 @@ pub async fn of_topics(client: &Client, topics: &[Topic]) -> String {
     let backup_of = async |topic: &Topic| {
         let is_saved =
             deletions.saved.contains(&*topic.name) && !deletions.protected.contains(&*topic.name);
-        if is_saved { Some(in_time(backup::check(client, &topic.name)).await) } else { None }
+        if is_saved { Some(backup::check(client, &topic.name).await) } else { None }
     };
     let mut records = Vec::new();
     let mut backups = Vec::new();
@@ -240,7 +240,7 @@ fn fate_of(table: &TableStatus) -> Option<String> {
     }
 }
 
-pub(crate) async fn in_time<T>(request: impl Future<Output = Result<T>>) -> Lookup<T> {
+async fn in_time<T>(request: impl Future<Output = Result<T>>) -> Lookup<T> {
     Lookup::within(LOOKUP_TIMEOUT, async { request.await.into() }).await
 }
 

@@ -12,7 +12,7 @@ use crate::{
     Result,
     extent::Extent,
     lookup::Unchecked,
-    losses::{in_time, list, readers},
+    losses::{list, readers},
     retention::{self, count_records},
     topics, undo,
     units::plural,
@@ -125,7 +125,7 @@ impl Trim {
 
     /// Whether the records can return.
     async fn backup_line(&self, client: &Client, unchecked: &mut Unchecked) -> Option<String> {
-        let backup = in_time(undo::backup::check(client, &self.topic)).await;
+        let backup = undo::backup::check(client, &self.topic).await;
         let backup = backup.or_note("whether the backup has these records", unchecked)?;
 
         let deleted =

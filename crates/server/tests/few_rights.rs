@@ -200,3 +200,22 @@ fn a_team_member_learns_before_a_loss_what_could_not_be_checked() {
         "of topics that this user may not describe",
     );
 }
+
+#[test]
+fn a_restore_changes_the_settings_of_a_live_topic_only_with_the_right_to_do_so() {
+    let store = crate::tier::Store::new("restore-rights");
+    let settings = store.settings();
+    let settings = settings.each_ref().map(String::as_str);
+    let node = SharedNode::start(&[&settings[..], &["remote.log.backup.enable=true"]].concat());
+    for command in [
+        "acl grant member read,create,delete topic:orders",
+        "produce orders first",
+        "topic delete orders --yes",
+        "topic create orders -c deletion.protection=true",
+    ] {
+        node.expect("admin", command, 0, "");
+    }
+
+    let restore = "topic restore orders --keep-newer -c deletion.protection=false --yes";
+    node.expect("member", restore, NOT_AUTHORIZED, "requires the right AlterConfigs");
+}

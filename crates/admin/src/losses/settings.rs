@@ -96,7 +96,7 @@ async fn ending_protection(
     let current = settings::look_up(client, target).await.or_note(&what, unchecked)?;
     // After a reset, the default of the brokers applies.
     let stays = new.is_none()
-        && settings::of_any_broker(client, None).await.or_note(&what, unchecked).is_some_and(is_on);
+        && is_on(settings::of_any_broker(client, None).await.or_note(&what, unchecked)?);
     (is_on(current) && !stays).then(|| {
         format!("this ends the {PROTECTION} of {target}, so it can be deleted and trimmed.")
     })

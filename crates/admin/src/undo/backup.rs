@@ -1,14 +1,15 @@
-//! What the backup of a topic lacks now, for the plan of a deletion or a trim. Its leaders try the upload to find that out.
+//! The offsets that the backup of a topic lacks now, for the plan of a deletion or a trim. Its leaders try the upload to find them.
 
 use std::ops::Range;
 
 use chronik_client::{Client, Rejection};
 use chronik_protocol::messages::{RestoreTopicRequest, RestoreTopicResponse, UnsavedOffsets};
+use chronik_security::acl::Operation;
 use chronik_types::{ErrorCode, PartitionId};
 use futures_util::future::try_join_all;
 
 use super::{before_trim, call, leaders_of};
-use crate::{Result, units::plural};
+use crate::{Result, lookup::Lookup, losses::LOOKUP_TIMEOUT, rights::Right, units::plural};
 
 /// The result of an attempt to upload a topic.
 #[derive(Debug, Default)]
@@ -19,10 +20,12 @@ pub struct BackupState {
 }
 
 /// Lets the leaders upload a topic for a few seconds.
-///
-/// # Errors
-/// A partition has no leader, or see [`crate::Error`].
-pub async fn check(client: &Client, topic: &str) -> Result<BackupState> {
+pub async fn check(client: &Client, topic: &str) -> Lookup<BackupState> {
+    let right = Right::topic(Operation::Delete, topic);
+    Lookup::within(LOOKUP_TIMEOUT, right.look_up(client, ask_leaders(client, topic))).await
+}
+
+async fn ask_leaders(client: &Client, topic: &str) -> Result<BackupState> {
     let about = &format!("topic {topic}");
     let request = &before_trim(RestoreTopicRequest::CHECK_BACKUP, topic);
     let read = |response: &RestoreTopicResponse<'_>| BackupState {

@@ -70,10 +70,13 @@ pub struct Plan {
     pub partitions: i32,
     /// The number of its offsets.
     pub records: i64,
-    /// The number of its offsets that have passed their retention, and are deleted within minutes.
+    /// The number of its offsets, and of the newer ones, that have passed their retention and are deleted within minutes.
     pub expired_records: i64,
     /// The own settings of the new topic; empty if the cluster is older than 0.14.0.
     pub configs: BTreeMap<String, String>,
+    /// The end of a sentence that names the settings of the request; empty without any.
+    #[serde(skip)]
+    changed_settings: String,
     /// The size of its compacted logs, which the brokers download.
     pub download_bytes: i64,
     /// The offsets that cannot return.
@@ -285,6 +288,9 @@ impl Plan {
                 .iter()
                 .map(|one| (one.key.to_string(), one.value.to_string()))
                 .collect(),
+            changed_settings: (restore.configs.iter())
+                .map(|(key, value)| format!(", and {key}={value}"))
+                .collect(),
             download_bytes: wire.download_bytes,
             missing: wire.missing.iter().map(MissingOffsets::from).collect(),
             newer,
@@ -301,6 +307,13 @@ impl Plan {
     #[must_use]
     pub fn effects(&self) -> String {
         let mut lines = self.record_lines();
+        if self.expired_records > 0 {
+            lines.push(format!(
+                "{} of these offsets have passed their retention, and are DELETED within minutes, also if a group has not \
+                 read them. To keep them, restore with a longer retention, such as -c retention.ms=-1.",
+                count(self.expired_records)
+            ));
+        }
         lines.extend(self.group_lines());
         if self.has_table {
             lines.push(format!("The table {} continues where it stopped.", self.topic));
@@ -314,17 +327,11 @@ impl Plan {
         let Self { topic, .. } = self;
         let partitions = usize::try_from(self.partitions).unwrap_or(0);
         let mut lines = vec![format!(
-            "{topic} gets {} offsets in {}, with the settings of that time.",
+            "{topic} gets {} offsets in {}, with the settings of that time{}.",
             count(self.records),
-            plural(partitions, "partition")
+            plural(partitions, "partition"),
+            self.changed_settings
         )];
-        if self.expired_records > 0 {
-            lines.push(format!(
-                "{} of these offsets have passed their retention, and are DELETED within minutes, also if a group has not \
-                 read them. To keep them, restore with a longer retention, such as -c retention.ms=-1.",
-                count(self.expired_records)
-            ));
-        }
         if self
             .configs
             .get("deletion.protection")

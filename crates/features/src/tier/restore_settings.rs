@@ -1,12 +1,14 @@
 //! The settings of a restored topic, and what they do to its records.
 
+use std::collections::BTreeSet;
+
 use chronik_config_keys::{ConfigMap, TableMode, TopicConfig, is_table_key};
 use chronik_controller::{ApiError, is_protected};
 use chronik_metadata::record::{TierPointer, TopicDefinition};
 use chronik_metadata::{MetadataImage, RECORD_VERSION, RELEASE_14_LEVEL, Topic};
 use chronik_protocol::messages::RestoreTopicRequest;
 use chronik_tier::{Cause, Retention};
-use chronik_types::{ErrorCode, TopicId};
+use chronik_types::{ErrorCode, TopicId, TopicPartition};
 
 use super::{Tier, retention};
 
@@ -78,16 +80,58 @@ pub(super) fn check_keys(
     Err(ApiError::new(ErrorCode::PolicyViolation, message))
 }
 
-/// The number of restored offsets that the first round of retention would remove.
-pub(super) async fn expired_offsets(
+/// The offsets that the first round of retention would remove after a restore.
+#[derive(Clone, Copy, Default)]
+pub(super) struct Expiry {
+    pub restored: i64,
+    /// Offsets of the replaced topic that its own settings would keep.
+    pub newer: i64,
+}
+
+/// Applies the retention of `configs` to the restored pointers, each followed by the uploaded records of the `newer` topic.
+pub(super) async fn expiry(
     tier: &Tier,
     image: &MetadataImage,
     configs: &ConfigMap,
     pointers: Vec<&TierPointer>,
-) -> Result<i64, Cause> {
+    newer: Option<&Topic>,
+) -> Result<Expiry, Cause> {
     let config = resolve(tier, image, configs);
+    let newer_pointer =
+        |partition| image.pointer(TopicPartition { topic_id: newer?.id, partition });
+
+    // Retention stops at the first record that it keeps.
+    let mut expiry = Expiry::default();
+    let mut with_kept_records = BTreeSet::new();
+    for pointer in pointers {
+        let later_bytes = newer_pointer(pointer.partition).map_or(0, |newer| newer.bytes);
+        let start = start_after_retention(tier, &config, pointer, later_bytes).await?;
+        expiry.restored += start - pointer.log_start;
+        if start < pointer.end {
+            with_kept_records.insert(pointer.partition);
+        }
+    }
+
+    let Some(newer) = newer else { return Ok(expiry) };
+    let own_config = resolve(tier, image, &TopicDefinition::of(newer).configs);
+    let exposed =
+        image.pointers_of(newer.id).filter(|it| !with_kept_records.contains(&it.partition));
+    for pointer in exposed.collect::<Vec<_>>() {
+        let start = start_after_retention(tier, &config, pointer, 0).await?;
+        let own_start = start_after_retention(tier, &own_config, pointer, 0).await?;
+        expiry.newer += (start - own_start).max(0);
+    }
+    Ok(expiry)
+}
+
+async fn start_after_retention(
+    tier: &Tier,
+    config: &TopicConfig,
+    pointer: &TierPointer,
+    later_bytes: u64,
+) -> Result<i64, Cause> {
     if !config.cleanup_policy.delete {
-        return Ok(0);
+        return Ok(pointer.log_start);
     }
 
     let first_round =
@@ -96,12 +140,27 @@ pub(super) async fn expired_offsets(
         ms: config.retention_ms,
         bytes: config.retention_bytes,
         now_ms: tier.core.storage.cleanup_time().0.saturating_add(first_round),
-        later_bytes: 0,
+        later_bytes,
         held_from: i64::MAX,
     };
-    let mut expired = 0;
-    for pointer in pointers {
-        expired += retention::trim(tier, &limits, pointer).await?.log_start - pointer.log_start;
+    Ok(retention::trim(tier, &limits, pointer).await?.log_start)
+}
+
+/// Refuses to delete newer records by an old retention that the request has not chosen. They are readable now.
+pub(super) fn check_expiry(
+    request: &RestoreTopicRequest<'_>,
+    expiry: Expiry,
+) -> Result<(), ApiError> {
+    let names_retention =
+        request.configs.iter().any(|setting| setting.key.starts_with("retention."));
+    if expiry.newer == 0 || names_retention {
+        return Ok(());
     }
-    Ok(expired)
+
+    let message = format!(
+        "The retention of the deleted topic would delete newer records of {} within minutes (offsets: {}). Choose the \
+         retention with -c, such as -c retention.ms=-1 -c retention.bytes=-1, which keeps all records.",
+        request.new_name, expiry.newer
+    );
+    Err(ApiError::new(ErrorCode::PolicyViolation, message))
 }

@@ -22,6 +22,7 @@ use chronik_types::{ErrorCode, PartitionId, TopicId, TopicPartition, Uuid};
 
 use super::api::{count, send, settings_of, signed};
 use super::deleted_topics::{check_right, has_final_positions, unsaved_offsets};
+use super::restore_settings::Expiry;
 use super::{Tier, catalogs, closing, positions, restore_check, restore_settings, store_error};
 
 /// The time limit for the check of the objects. The load reports those that it has not reached.
@@ -70,7 +71,9 @@ pub(super) async fn handle(
     source.definition.configs =
         restore_settings::of_new_topic(tier, &image, request, &source.definition, replaced)?;
     let mut faults = check_objects(tier, &source, request.validate_only).await?;
-    let expired_offsets = count_expired(tier, &image, &source, &mut faults).await;
+    let expiry = count_expired(tier, &image, &source, replaced, &mut faults).await;
+    restore_settings::check_expiry(request, expiry)?;
+    let expired_offsets = expiry.restored + expiry.newer;
 
     // Clients of the newer topic notice its closing, so the controller first checks all else.
     let mut change = to_change(tier, request, &source, newer);
@@ -119,6 +122,15 @@ fn check_rights(caller: &dyn Caller, request: &RestoreTopicRequest<'_>) -> Resul
     if name != new_name {
         let message = "Only a restore under the original name can keep newer records.";
         return Err(ApiError::new(ErrorCode::InvalidRequest, message));
+    }
+    // The settings apply to the records of a live topic, and could end its protection.
+    if !request.configs.is_empty() {
+        check_right(
+            caller,
+            Operation::AlterConfigs,
+            name,
+            "A restore that changes the settings of a topic",
+        )?;
     }
     check_right(caller, Operation::Delete, name, "A restore that replaces a topic")
 }
@@ -326,16 +338,17 @@ async fn count_expired(
     tier: &Tier,
     image: &MetadataImage,
     source: &Source,
+    newer: Option<&Topic>,
     faults: &mut Vec<String>,
-) -> i64 {
+) -> Expiry {
     let pointers = source.pointers.values().map(|pointer| &**pointer).collect();
     let expired =
-        restore_settings::expired_offsets(tier, image, &source.definition.configs, pointers);
-    if let Ok(Ok(offsets)) = tokio::time::timeout(CHECK_TIME, expired).await {
-        return offsets;
+        restore_settings::expiry(tier, image, &source.definition.configs, pointers, newer);
+    if let Ok(Ok(expiry)) = tokio::time::timeout(CHECK_TIME, expired).await {
+        return expiry;
     }
     faults.push("It is unknown whether records have passed their retention.".to_owned());
-    0
+    Expiry::default()
 }
 
 /// The request to the controller, which only validates.

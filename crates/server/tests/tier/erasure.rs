@@ -83,7 +83,7 @@ fn an_erasure_compares_json_and_counts_what_may_remain() {
     site.expect(r#"table erase people --key '{ "id": 42 }' --dry-run"#, 0, "Would erase 1 row");
     site.expect("table erase people --where mail=zoë --dry-run", 0, "also occurs in 3 other rows");
     site.expect("table erase people --key zoë --dry-run", 0, "also occurs in 3 other rows");
-    site.expect("table erase people --key nobody --yes", 0, "Warning: no row matches");
+    site.expect("table erase people --key absent --yes", 0, "Warning: no row matches");
 
     crate::transactions::transact(&site.node, "open", ("people", "{}"), 0, || None);
     site.run(r#"produce people -k late '{"mail":"eve"}'"#);
@@ -101,8 +101,8 @@ fn trimmed_records_leave_their_segment_and_their_object_although_later_ones_stay
     let intervals = ["journal.erase.interval.ms=1000", "remote.log.upload.interval.ms=3600000"];
     let site = store.start("erase-trimmed", &[&intervals[..], &[super::BACKUP]].concat());
     site.run("topic create people -c retention.ms=365d -c compression.type=uncompressed");
-    site.run("produce people first-to-erase && printf '%s\\n' second-to-erase kept > batch");
-    site.run("produce people < batch");
+    site.run("produce people first-to-erase");
+    crate::single_requests::produce_batch(&site, "people", &["second-to-erase", "kept"]);
     crate::transactions::transact(&site.node, "shop", ("people", "aborted"), 0, || Some(false));
     site.run("tier sync && chronik produce people last && chronik tier sync");
     let [old_object] = files_with(&store.0.0, "-to-erase").try_into().unwrap();

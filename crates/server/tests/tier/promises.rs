@@ -1,4 +1,4 @@
-//! What the plans of deletions, trims and restores promise, where they meet other features.
+//! The promises of deletions, trims and restores, where they meet other features.
 
 use std::fs;
 
@@ -109,6 +109,35 @@ fn a_plan_names_expired_records_and_a_setting_keeps_them() {
 }
 
 #[test]
+fn the_old_retention_deletes_no_newer_record_unless_the_restore_chooses_it() {
+    let store = Store::new("expired-newer");
+    let site = store.start(
+        "expired-newer",
+        &[&LATE_UPLOADS[..], &["log.retention.check.interval.ms=300000"]].concat(),
+    );
+    site.run("topic create orders -c retention.ms=1m && chronik produce orders < <(seq 5)");
+    site.run("topic delete orders --yes && chronik topic create orders");
+    site.run("produce orders < <(seq 3) && chronik tier sync");
+
+    site.expect(
+        "topic restore orders --keep-newer --yes",
+        1,
+        "would delete newer records of orders",
+    );
+    site.expect(
+        "topic restore orders --keep-newer -c retention.ms=1m --dry-run",
+        0,
+        "8 of these offsets have passed their retention",
+    );
+    site.expect(
+        "topic restore orders --keep-newer -c retention.ms=1d --yes",
+        0,
+        "and retention.ms=",
+    );
+    assert_eq!(site.run("consume orders --all -q | wc -l").trim(), "8");
+}
+
+#[test]
 fn the_name_of_an_earlier_restore_is_not_taken_for_a_later_one() {
     let store = Store::new("used-name");
     let site = with_orders(&store, "used-name");
@@ -124,8 +153,9 @@ fn the_name_of_an_earlier_restore_is_not_taken_for_a_later_one() {
 fn records_that_were_trimmed_within_a_batch_of_the_newer_topic_stay_deleted() {
     let store = Store::new("half-batch");
     let site = with_orders(&store, "half-batch");
-    site.run("topic delete orders --yes && printf '%s\\n' bad good > batch");
-    site.run("produce orders < batch && chronik topic trim orders --before 1 --yes");
+    site.run("topic delete orders --yes && chronik topic create orders");
+    crate::single_requests::produce_batch(&site, "orders", &["bad", "good"]);
+    site.run("topic trim orders --before 1 --yes");
 
     site.run("topic restore orders --keep-newer --yes");
 
