@@ -178,6 +178,7 @@ impl Client {
         while has_begun || refusals < REFUSALS_MAX {
             // The response that begins the restore can be lost, so a dry run first returns the plan.
             let request = RestoreTopicRequest {
+                configs: Vec::new(),
                 action: RestoreTopicRequest::RESTORE,
                 name: name.as_str().into(),
                 new_name: name.as_str().into(),
