@@ -173,13 +173,47 @@ impl LocalRights<'_> {
         kept
     }
 
-    /// The denials of these principals, each for exactly one of the `topics`. A topic that has moved after a principal
-    /// lacks them, because they were local already; it needs them before the principal follows the source again.
+    /// What these principals need to keep their rights on the moved `topics` when they follow the source again: their
+    /// entries, each for exactly one topic, and own entries in place of the memberships that the source can then end.
     #[must_use]
-    pub fn denials(&self, principals: &MovedPrincipals, topics: &BTreeSet<String>) -> KeptRights {
-        let is_denial = |acl: &&Acl| acl.permission == Permission::Deny && principals.has_acl(acl);
-        let acls = self.acls.iter().filter(is_denial).flat_map(|acl| narrowed(acl, Topic, topics));
-        KeptRights { acls: acls.collect(), ..KeptRights::default() }
+    pub fn before_follow(
+        &self,
+        principals: &MovedPrincipals,
+        topics: &BTreeSet<String>,
+    ) -> KeptRights {
+        let mut kept = KeptRights::default();
+        for acl in self.acls {
+            // The source can have added such a grant after the move of a topic.
+            if acl.permission == Permission::Allow && self.copied_acls.contains(acl) {
+                continue;
+            }
+            let of_topics = narrowed(acl, Topic, topics);
+
+            let role = role_of(acl);
+            for member in role.into_iter().flat_map(|role| self.roles.members(role)) {
+                if role.is_some_and(|role| principals.has_role_entry(&entry(role, member))) {
+                    kept.acls.extend(of_topics.iter().map(|acl| for_principal(acl, member)));
+                }
+            }
+            if principals.has_acl(acl) {
+                kept.acls.extend(of_topics);
+            }
+        }
+        kept
+    }
+
+    /// One of these principals that is denied everything on the cluster and on all topics, as by `chronik user block`.
+    #[must_use]
+    pub fn blocked<'p>(&self, principals: &'p MovedPrincipals) -> Option<&'p String> {
+        let denies_all = |principal: &str, resource_type: ResourceType| {
+            self.acls.iter().any(|acl| {
+                &*acl.principal == principal
+                    && (acl.permission, acl.operation) == (Permission::Deny, Operation::All)
+                    && acl.resource_type == resource_type
+                    && (resource_type == Cluster || names_all(acl))
+            })
+        };
+        principals.0.iter().find(|one| denies_all(one, Cluster) && denies_all(one, Topic))
     }
 
     /// The roles that have a member among `moving`, and none outside `moving` and `moved`. Each has its type.

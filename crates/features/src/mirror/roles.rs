@@ -81,6 +81,18 @@ pub(super) fn difference(
         .filter_map(|entry| notice("A member that the source has removed stays", entry))
         .collect();
 
+    // A moved user stays in a role whose entries follow the source, and so gets the grants that the source adds to it.
+    for entry in local.entries().filter(|entry| !listed.contains(entry) && !kept.contains(entry)) {
+        let has_moved = |principal: &str| declared.principals.0.contains(principal);
+        let is_shared = !has_moved(&format!("{ROLE_TYPE}{}", entry.role));
+        if is_shared && entry.member.as_deref().is_some_and(has_moved) {
+            notices.extend(notice(
+                "A member that the source lacks gets the grants of its role",
+                &entry,
+            ));
+        }
+    }
+
     let removed = mirror.roles.iter().filter(|one| !listed.contains(one) && !kept.contains(*one));
     let mut changes: Vec<_> = removed.map(|entry| (entry.clone(), false)).collect();
     // A role is deleted after its members.

@@ -303,23 +303,29 @@ fn the_entries_of_a_moved_topic_and_a_block_outlast_the_cleanup_of_the_source() 
 }
 
 #[test]
-fn a_user_that_follows_the_source_again_keeps_its_denials_of_moved_topics() {
+fn a_user_that_follows_the_source_again_keeps_its_rights_on_moved_topics() {
     let (source, local) = start_pair("follow-denial");
     source.run("produce salaries 1 && chronik acl grant ann read,describe 'topic:*'");
     source.run("acl grant ann read topic:salaries --deny");
-    source.run("acl grant ann describe 'topic:sal*' --deny");
+    source.run("role create interns && chronik role add interns ann bob --yes");
+    source.run("acl grant Role:interns describe 'topic:sal*' --deny && chronik acl grant ann write 'topic:sal*'");
     local.run("mirror create old --from source");
     wait_for_rights(&source, &local, "first-marker");
     local.retry_until("mirror move old --user ann --topic salaries --dry-run", "No obstacle");
     local.run("mirror move old --user ann --yes && chronik mirror move old --topic salaries --yes");
-    source.run("acl revoke ann --deny");
+    source.run("acl revoke ann --deny && chronik acl revoke ann write");
+    source.run("role remove interns ann --yes");
+    local.retry_until("mirror status old", "gets the grants of its role: User:ann");
 
-    local.run("mirror follow old --user ann --yes");
+    local.run("user block ann --yes");
+    local.expect("mirror follow old --user ann --yes", 1, "is blocked here");
+    local.run("user unblock ann --yes && chronik mirror follow old --user ann --yes");
 
     wait_for_rights(&source, &local, "second-marker");
     assert!(local.allows("ann describe topic:sales"));
     assert!(!local.allows("ann read topic:salaries"));
     assert!(!local.allows("ann describe topic:salaries"));
+    assert!(local.allows("ann write topic:salaries"));
 }
 
 #[test]

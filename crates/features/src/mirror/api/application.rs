@@ -84,6 +84,16 @@ impl Command<'_> {
             return Err(ApiError::new(ErrorCode::PolicyViolation, message));
         }
 
+        if let Some(blocked) =
+            self.decide(self.image, self.mirror, |rights| rights.blocked(&principals))
+        {
+            let message = format!(
+                "{blocked} is blocked here, and the rights of the source would end that block. If it shall end, first \
+                 run `chronik user unblock NAME`."
+            );
+            return Err(ApiError::new(ErrorCode::PolicyViolation, message));
+        }
+
         let mut changes = self.add_moved_roles(&mut principals);
         let removed = self.removed_rights(&principals).await;
         changes.extend(removed.unwrap_or_else(|cause| {
@@ -91,9 +101,10 @@ impl Command<'_> {
         }));
 
         let moved_topics = local_rights::declarations(self.image, self.mirror).topics;
-        let denials = self
-            .decide(self.image, self.mirror, |rights| rights.denials(&principals, &moved_topics));
-        self.keep(&denials).await?;
+        let kept = self.decide(self.image, self.mirror, |rights| {
+            rights.before_follow(&principals, &moved_topics)
+        });
+        self.keep(&kept).await?;
 
         self.send(MirrorChange::Declare(Declaration {
             principals: Vec::from_iter(principals.0),
