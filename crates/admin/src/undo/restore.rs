@@ -194,6 +194,10 @@ async fn send(client: &Client, restore: &Restore, validate_only: bool) -> Result
         None
     };
     if let Some((_, extents)) = newer.as_ref().filter(|_| validate_only) {
+        // The plan applies the retention to the records in the store.
+        let backup = super::backup::check(client, &restore.new_name).await;
+        backup.or_note("whether the last newer records pass their retention", &mut unchecked);
+
         request.newer_positions =
             newer_positions(client, &restore.new_name, extents, &mut unchecked).await;
     }
@@ -262,6 +266,10 @@ async fn newer_positions(
     all
 }
 
+fn counted(number: i64, noun: &str) -> String {
+    plural(usize::try_from(number).unwrap_or(0), noun)
+}
+
 impl Plan {
     fn new(
         restore: &Restore,
@@ -327,8 +335,8 @@ impl Plan {
         let Self { topic, .. } = self;
         let partitions = usize::try_from(self.partitions).unwrap_or(0);
         let mut lines = vec![format!(
-            "{topic} gets {} offsets in {}, with the settings of that time{}.",
-            count(self.records),
+            "{topic} gets {} in {}, with the settings of that time{}.",
+            counted(self.records, "offset"),
             plural(partitions, "partition"),
             self.changed_settings
         )];
@@ -350,8 +358,9 @@ impl Plan {
         let Some(newer) = self.newer else { return lines };
         let records = newer
             .records
-            .map_or_else(|| "records".to_owned(), |records| format!("{} offsets", count(records)));
+            .map_or_else(|| "records".to_owned(), |records| counted(records, "offset"));
         lines.push(format!("The newer {records} of {topic} follow them, and get higher offsets. Producers wait meanwhile."));
+        lines.push(self.settings_of_newer());
         if newer.partitions != partitions {
             lines.push(format!(
                 "The newer topic has {}, and its records stay in these. So a key can be in two partitions, without a \
@@ -361,6 +370,27 @@ impl Plan {
             ));
         }
         lines
+    }
+
+    /// The settings that decide which of the newer records stay.
+    fn settings_of_newer(&self) -> String {
+        let setting = |key: &str| match self.configs.get(key) {
+            Some(value) => format!("{key}={value}"),
+            None => format!("the default {key}"),
+        };
+        let is_compacted =
+            self.configs.get("cleanup.policy").is_some_and(|it| it.contains("compact"));
+        let compaction = if is_compacted {
+            " Compaction keeps only the last record of each key, and DELETES records without a key."
+        } else {
+            ""
+        };
+        format!(
+            "They lose the settings of the newer topic, and get {}, {} and {}.{compaction}",
+            setting("cleanup.policy"),
+            setting("retention.ms"),
+            setting("retention.bytes")
+        )
     }
 
     fn group_lines(&self) -> Vec<String> {
@@ -411,7 +441,7 @@ impl Plan {
         (self.topic == self.source).then(|| {
             format!(
                 "Members of groups rejoin by themselves. Restart the clients that have ended with an error since the \
-                 deletion, as Kafka Streams and idempotent producers can.{own_positions}"
+                 deletion, as Kafka Streams and idempotent or transactional producers can.{own_positions}"
             )
         })
     }
@@ -422,12 +452,12 @@ impl ResumedGroup {
         let Self { group, unread, read_again } = self;
         let rest = match unread {
             0 => format!("Group {group} has read all restored records"),
-            _ => format!("Group {group} continues with {} restored offsets", count(*unread)),
+            _ => format!("Group {group} continues with {}", counted(*unread, "restored offset")),
         };
         match read_again {
             0 if is_final => format!("{rest}, and repeats nothing that it has committed."),
             0 => format!("{rest}, and CAN REPEAT the records of its last commit or transaction."),
-            _ => format!("{rest}, and then READS AGAIN {} newer offsets.", count(*read_again)),
+            _ => format!("{rest}, and then READS AGAIN {}.", counted(*read_again, "newer offset")),
         }
     }
 }

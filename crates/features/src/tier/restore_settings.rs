@@ -1,7 +1,5 @@
 //! The settings of a restored topic, and what they do to its records.
 
-use std::collections::BTreeSet;
-
 use chronik_config_keys::{ConfigMap, TableMode, TopicConfig, is_table_key};
 use chronik_controller::{ApiError, is_protected};
 use chronik_metadata::record::{TierPointer, TopicDefinition};
@@ -100,23 +98,17 @@ pub(super) async fn expiry(
     let newer_pointer =
         |partition| image.pointer(TopicPartition { topic_id: newer?.id, partition });
 
-    // Retention stops at the first record that it keeps.
     let mut expiry = Expiry::default();
-    let mut with_kept_records = BTreeSet::new();
     for pointer in pointers {
         let later_bytes = newer_pointer(pointer.partition).map_or(0, |newer| newer.bytes);
         let start = start_after_retention(tier, &config, pointer, later_bytes).await?;
         expiry.restored += start - pointer.log_start;
-        if start < pointer.end {
-            with_kept_records.insert(pointer.partition);
-        }
     }
 
     let Some(newer) = newer else { return Ok(expiry) };
     let own_config = resolve(tier, image, &TopicDefinition::of(newer).configs);
-    let exposed =
-        image.pointers_of(newer.id).filter(|it| !with_kept_records.contains(&it.partition));
-    for pointer in exposed.collect::<Vec<_>>() {
+    // A restored record with a later timestamp delays their deletion only until it expires itself, so it does not count.
+    for pointer in image.pointers_of(newer.id).collect::<Vec<_>>() {
         let start = start_after_retention(tier, &config, pointer, 0).await?;
         let own_start = start_after_retention(tier, &own_config, pointer, 0).await?;
         expiry.newer += (start - own_start).max(0);
@@ -151,16 +143,20 @@ pub(super) fn check_expiry(
     request: &RestoreTopicRequest<'_>,
     expiry: Expiry,
 ) -> Result<(), ApiError> {
-    let names_retention =
-        request.configs.iter().any(|setting| setting.key.starts_with("retention."));
-    if expiry.newer == 0 || names_retention {
+    if expiry.newer == 0 || names_retention(request) {
         return Ok(());
     }
 
     let message = format!(
-        "The retention of the deleted topic would delete newer records of {} within minutes (offsets: {}). Choose the \
-         retention with -c, such as -c retention.ms=-1 -c retention.bytes=-1, which keeps all records.",
+        "The retention of the deleted topic would delete newer records of {} (offsets: {}). Choose the \
+         retention with -c, such as -c retention.ms=-1 -c retention.bytes=-1, which keeps all records. Or restore \
+         under another name with --as NAME.",
         request.new_name, expiry.newer
     );
     Err(ApiError::new(ErrorCode::PolicyViolation, message))
+}
+
+/// Whether the request chooses a retention, and so accepts its effect on the newer records.
+pub(super) fn names_retention(request: &RestoreTopicRequest<'_>) -> bool {
+    request.configs.iter().any(|setting| setting.key.starts_with("retention."))
 }

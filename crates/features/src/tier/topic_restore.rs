@@ -22,7 +22,6 @@ use chronik_types::{ErrorCode, PartitionId, TopicId, TopicPartition, Uuid};
 
 use super::api::{count, send, settings_of, signed};
 use super::deleted_topics::{check_right, has_final_positions, unsaved_offsets};
-use super::restore_settings::Expiry;
 use super::{Tier, catalogs, closing, positions, restore_check, restore_settings, store_error};
 
 /// The time limit for the check of the objects. The load reports those that it has not reached.
@@ -71,9 +70,8 @@ pub(super) async fn handle(
     source.definition.configs =
         restore_settings::of_new_topic(tier, &image, request, &source.definition, replaced)?;
     let mut faults = check_objects(tier, &source, request.validate_only).await?;
-    let expiry = count_expired(tier, &image, &source, replaced, &mut faults).await;
-    restore_settings::check_expiry(request, expiry)?;
-    let expired_offsets = expiry.restored + expiry.newer;
+    let mut expired_offsets =
+        count_expired(tier, &image, request, &source, replaced, &mut faults).await?;
 
     // Clients of the newer topic notice its closing, so the controller first checks all else.
     let mut change = to_change(tier, request, &source, newer);
@@ -90,6 +88,15 @@ pub(super) async fn handle(
 
     if let Some(id) = newer {
         save_newer(tier, caller, id, &request.new_name).await?;
+
+        // Only now does the store have all newer records.
+        let saved = tier.core.image();
+        let expired =
+            count_expired(tier, &saved, request, &source, replaced, &mut Vec::new()).await;
+        if expired.is_err() {
+            super::send(tier, TierChange::EndClosing(vec![id])).await?;
+        }
+        expired_offsets = expired?;
     }
     let image = tier.core.image();
     let newer_positions: Vec<_> =
@@ -334,21 +341,38 @@ async fn check_objects(
 }
 
 /// The offsets that expire directly after the restore. If the store cannot tell, this adds a fault.
+///
+/// # Errors
+/// Records of the `newer` topic would expire, or it is unknown whether they would.
 async fn count_expired(
     tier: &Tier,
     image: &MetadataImage,
+    request: &RestoreTopicRequest<'_>,
     source: &Source,
     newer: Option<&Topic>,
     faults: &mut Vec<String>,
-) -> Expiry {
+) -> Result<i64, ApiError> {
+    const UNKNOWN: &str = "It is unknown whether records have passed their retention.";
+
     let pointers = source.pointers.values().map(|pointer| &**pointer).collect();
-    let expired =
-        restore_settings::expiry(tier, image, &source.definition.configs, pointers, newer);
-    if let Ok(Ok(expiry)) = tokio::time::timeout(CHECK_TIME, expired).await {
-        return expiry;
+    let expiry = restore_settings::expiry(tier, image, &source.definition.configs, pointers, newer);
+    match tokio::time::timeout(CHECK_TIME, expiry).await {
+        Ok(Ok(expiry)) => {
+            restore_settings::check_expiry(request, expiry)?;
+            Ok(expiry.restored + expiry.newer)
+        }
+        _ if newer.is_some() && !restore_settings::names_retention(request) => {
+            let message = format!(
+                "{UNKNOWN} The newer ones could be deleted. Check the store with `chronik tier status`, or choose the \
+                 retention with -c."
+            );
+            Err(ApiError::new(ErrorCode::PolicyViolation, message))
+        }
+        _ => {
+            faults.push(UNKNOWN.to_owned());
+            Ok(0)
+        }
     }
-    faults.push("It is unknown whether records have passed their retention.".to_owned());
-    Expiry::default()
 }
 
 /// The request to the controller, which only validates.

@@ -117,7 +117,7 @@ fn the_old_retention_deletes_no_newer_record_unless_the_restore_chooses_it() {
     );
     site.run("topic create orders -c retention.ms=1m && chronik produce orders < <(seq 5)");
     site.run("topic delete orders --yes && chronik topic create orders");
-    site.run("produce orders < <(seq 3) && chronik tier sync");
+    site.run("produce orders < <(seq 3)");
 
     site.expect(
         "topic restore orders --keep-newer --yes",
@@ -243,4 +243,14 @@ fn a_new_transaction_waits_while_a_topic_is_saved_and_adds_no_marker() {
     });
 
     assert_eq!(add_to_new_transaction(&site), Some(ErrorCode::ConcurrentTransactions));
+}
+
+#[test]
+fn a_plan_says_that_the_old_compaction_deletes_newer_records_without_a_key() {
+    let store = Store::new("keyless-newer");
+    let site = store.start("keyless-newer", &LATE_UPLOADS);
+    site.run("topic create state -c cleanup.policy=compact && chronik produce state -k a 1");
+    site.run("topic delete state --yes && chronik produce state keyless");
+
+    site.expect("topic restore state --keep-newer --dry-run", 0, "DELETES records without a key");
 }
