@@ -58,7 +58,8 @@ def attributes(batch: Batch) -> int:
 
 def headers(ours: Log, kafka: Log) -> None:
     def described(contents: Contents) -> list[str]:
-        data = [batch for batch in contents.batches if batch.records and not batch.is_control]
+        batches = [differences.without_trimmed(batch, contents.bounds.start) for batch in contents.batches]
+        data = [batch for batch in batches if batch.records and not batch.is_control]
         # IDs and leader epochs differ between clusters, so each is named by its first batch.
         producers = {batch.producer.id: batch.base for batch in reversed(data)}
         leaders = {batch.leader_epoch: batch.base for batch in reversed(data)}

@@ -1,6 +1,8 @@
 """The answers that Chronik may give instead of Kafka's. Each function needs a paragraph in docs/differences.md."""
 
-from batches import NO_TIMESTAMP, Record
+from dataclasses import replace
+
+from batches import NO_TIMESTAMP, Batch, Record
 from contents import Contents
 from partition import Isolation, ListedOffset
 
@@ -11,6 +13,14 @@ def retained_markers(ours: Contents, kafka: Contents) -> list[Record]:
     """Compaction can keep the markers of a producer until that producer expires. No producer of a history does so."""
     in_kafka = {record.offset for record in kafka.with_markers()}
     return [marker for marker in ours.markers() if marker.offset not in in_kafka]
+
+
+def without_trimmed(batch: Batch, start: int) -> Batch:
+    """A batch across the start can have lost its trimmed records, and then has the maximum timestamp of the others."""
+    rest = [record for record in batch.records if record.offset >= start]
+    if len(rest) == len(batch.records):
+        return batch
+    return replace(batch, records=rest, max_timestamp=max((record.timestamp for record in rest), default=NO_TIMESTAMP))
 
 
 def first_match(
