@@ -158,7 +158,7 @@ impl CopiedPartition<'_> {
             let is_equal = match (copy, other) {
                 (Some(copy), Some(other)) => {
                     copy.content == other.content
-                        && (copy.batch == other.batch || self.topic == COMPACTED)
+                        && (copy.has_batch_of(other) || self.topic == COMPACTED)
                 }
                 (None, _) if offset < self.deletable => true,
                 _ => self.topic == COMPACTED && offset < original.next,

@@ -20,8 +20,18 @@ pub struct Entry {
     pub producer: i64,
     /// The CRC and the leader epoch of its batch.
     pub batch: (u32, i32),
+    /// Whether its batch has fewer records than offsets.
+    pub is_batch_thinned: bool,
     /// Whether a `read_committed` consumer discards it.
     pub is_aborted: bool,
+}
+
+impl Entry {
+    /// The erasure of trimmed records changes the CRC of the batch across the start. Other checks find missing records.
+    pub fn has_batch_of(&self, other: &Self) -> bool {
+        let is_rewritten = self.is_batch_thinned || other.is_batch_thinned;
+        self.batch == other.batch || (is_rewritten && self.batch.1 == other.batch.1)
+    }
 }
 
 /// A partition, as far as a `read_committed` consumer has read it.

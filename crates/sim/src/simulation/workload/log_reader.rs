@@ -71,7 +71,11 @@ pub fn append(log: &mut Log, data: &FetchPartitionData<'_>) {
             };
             let producer = header.producer_id.0;
             let batch = (header.crc, header.leader_epoch.0);
-            log.entries.insert(record.offset.0, Entry { content, producer, batch, is_aborted });
+            let is_batch_thinned = header.record_count <= header.last_offset_delta;
+            log.entries.insert(
+                record.offset.0,
+                Entry { content, producer, batch, is_batch_thinned, is_aborted },
+            );
         }
         log.next = log.next.max(header.next_offset().0);
     }

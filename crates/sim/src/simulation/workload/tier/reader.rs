@@ -39,7 +39,7 @@ impl Tier {
             }
             let first = known.entry(*offset).or_insert(*entry);
             // Compaction changes batches.
-            let is_same_batch = first.batch == entry.batch || history.is_compacted(tp);
+            let is_same_batch = first.has_batch_of(entry) || history.is_compacted(tp);
             if (first.content, first.is_aborted) != (entry.content, entry.is_aborted)
                 || !is_same_batch
             {
