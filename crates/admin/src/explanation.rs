@@ -230,7 +230,10 @@ fn rejected(about: &str, rejection: &Rejection) -> Explanation {
         ErrorCode::NonEmptyGroup => (
             Cause::Other,
             "the group has members",
-            Some("Stop its consumers first. `chronik group describe` shows them."),
+            Some(
+                "Stop its consumers first. `chronik group describe` shows them. Workers over HTTP are not shown, and count until \
+                 their locks have ended.",
+            ),
         ),
         ErrorCode::InconsistentGroupProtocol => (
             Cause::Other,

@@ -37,11 +37,14 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use chronik_controller::RETURN_WAIT_MAX;
+use chronik_core::audit::Kind;
 use chronik_core::node::{directory_contents, volume_generations};
 use chronik_core::tasks::Backoff;
 use chronik_features::registry::SchemaRegistry;
 use chronik_metadata::DiskSpeed;
 use chronik_monitoring::{event_log, metrics};
+use chronik_security::Caller;
+use chronik_security::acl::Action;
 use chronik_types::BrokerId;
 use parking_lot::Mutex;
 use prometheus_client::collector::Collector;
@@ -131,6 +134,24 @@ impl Node {
         let core = &self.broker.core;
         let image = core.image();
         Some(read(&core.partitions.settings_of(&image, image.topic_named(name)?).config))
+    }
+
+    /// Whether a user of an HTTP listener may do this. A denial goes to the audit log.
+    #[must_use]
+    pub fn authorize(&self, caller: &Caller, action: Action<'_>) -> bool {
+        let is_allowed = self.broker.allows(&caller.principal, caller.address, action);
+        if !is_allowed {
+            let Action { operation, resource_type, resource } = action;
+            let denied = format!("{operation:?} {resource_type:?}:{resource}");
+            self.broker.audit(Kind::Denied, caller.principal.as_str(), caller.address, &denied);
+        }
+        is_allowed
+    }
+
+    /// Whether all brokers have ReceiveJobs and the APIs that belong to it. Until an upgrade is finished, they may not.
+    #[must_use]
+    pub fn serves_jobs(&self) -> bool {
+        self.broker.has_release_14_level()
     }
 
     /// The schema registry.

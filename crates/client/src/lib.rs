@@ -41,6 +41,7 @@ mod error;
 mod fetch;
 mod groups;
 mod handshake;
+pub mod jobs;
 mod member;
 mod metadata;
 mod offsets;

@@ -26,6 +26,8 @@ pub struct Appended {
     pub offset: Option<i64>,
     /// The time that has replaced the timestamps of the records, in a topic with `LogAppendTime`.
     pub append_time: Option<Timestamp>,
+    /// The time for which the leader reads no further request, because the client has exceeded a quota.
+    pub throttle: Duration,
 }
 
 /// Sends one batch for each partition.
@@ -66,6 +68,7 @@ pub(crate) async fn produce(
     }
     let reply = leader.call_up_to(BY_NAME, &request, timeout).await?;
     let response = reply.decode()?;
+    let throttle = Duration::from_millis(u64::try_from(response.throttle_time_ms).unwrap_or(0));
     let mut results = Vec::with_capacity(batches.len());
     for topic in &response.responses {
         let name: Arc<str> = (*topic.name).into();
@@ -78,6 +81,7 @@ pub(crate) async fn produce(
             let result = Rejection::check(one.error_code, message).map(|()| Appended {
                 offset: Some(one.base_offset).filter(|offset| *offset >= 0),
                 append_time: Some(one.log_append_time_ms).filter(|time| *time >= 0).map(Timestamp),
+                throttle,
             });
             results.push((PartitionName::new(Arc::clone(&name), one.index), result));
         }

@@ -1,4 +1,4 @@
-//! Group keys: the public ones of Kafka 4.4, and those of the retry delay.
+//! Group keys: the public ones of Kafka 4.4, and those of the retry delay and of the headers of dead letters.
 
 use crate::types::{Check, ConfigKey, ConfigType, DynamicScope, Synonym};
 
@@ -26,6 +26,8 @@ group_table! {
         "The interval between two heartbeats of a member of a consumer group.";
     "consumer.session.timeout.ms": Int = Some("45000"), AtLeast(1), ["group.consumer.session.timeout.ms"],
         "The time without a heartbeat after which a member of a consumer group is removed.";
+    "errors.deadletterqueue.copy.headers.enable": Bool = Some("false"), Any, [],
+        "Whether dead letters keep the headers of their record. Kafka does not have this key.";
     "errors.deadletterqueue.copy.record.enable": Bool = Some("false"), Any, [],
         "Whether dead letters have the key and the value of their record, and not only headers that locate it.";
     "errors.deadletterqueue.topic.name": String = Some(""), Any, [],

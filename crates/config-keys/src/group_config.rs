@@ -77,6 +77,8 @@ pub struct DeadLetterConfig {
     pub topic: String,
     /// `errors.deadletterqueue.copy.record.enable`.
     pub copies_records: bool,
+    /// `errors.deadletterqueue.copy.headers.enable`.
+    pub copies_headers: bool,
     /// `errors.deadletterqueue.topic.name.prefix`.
     pub topic_prefix: String,
     /// `errors.deadletterqueue.auto.create.topics.enable`.
@@ -194,6 +196,7 @@ impl GroupConfig {
         (!topic.is_empty()).then(|| DeadLetterConfig {
             topic,
             copies_records: layers.flag("errors.deadletterqueue.copy.record.enable"),
+            copies_headers: layers.flag("errors.deadletterqueue.copy.headers.enable"),
             topic_prefix: layers.text("errors.deadletterqueue.topic.name.prefix"),
             creates_topic: layers.flag("errors.deadletterqueue.auto.create.topics.enable"),
         })

@@ -14,12 +14,14 @@ use chronik_metadata::{ConfigResource, MetadataImage, RECORD_VERSION, RELEASE_14
 use chronik_types::ErrorCode;
 
 use crate::error::ApiError;
-use crate::features::check_recovery_level;
+use crate::features::{check_level, check_recovery_level};
 use crate::internal_topics::is_internal;
 use crate::options::Options;
 use crate::partition_change::ELR_FEATURE;
 use crate::topic_name::validate_topic_name;
 use crate::{deletions, schema_topic};
+
+const COPY_HEADERS: &str = "errors.deadletterqueue.copy.headers.enable";
 
 /// Kafka's limit: some messages encode the length of a value in 16 bits.
 const VALUE_CHARS_MAX: usize = i16::MAX as usize;
@@ -63,6 +65,10 @@ pub(crate) fn check_configs(
             check_caching_level(image, configs)
         }
         ConfigResource::Group(_) | ConfigResource::ClientMetrics(_) => {
+            // An older partition leader would write dead letters without the headers.
+            if changed().contains_key(COPY_HEADERS) {
+                check_level(image, RELEASE_14_LEVEL, COPY_HEADERS).map_err(invalid_config)?;
+            }
             let check = |layers: Layers<'_>| validate_group_configs(&layers, &changed());
             options.with_layers(image, configs, check).map_err(invalid_config)
         }

@@ -11,6 +11,7 @@
 //! **Not here:** the lists (`chronik_coordinator::group`), the state itself (`share_state`).
 
 pub mod locks;
+mod opening;
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -29,6 +30,7 @@ use crate::coordinator::internal_client;
 use crate::{Coordinators, share_state};
 
 pub(crate) use locks::GroupLocks;
+pub use opening::open_topic;
 
 /// The wait before unfinished work is attempted again.
 const RETRY_DELAY: Duration = Duration::from_secs(1);

@@ -74,6 +74,17 @@ pub async fn write(
     execute(runtime, key, Operation::Write(write)).await.map(drop)
 }
 
+/// The same for the group coordinator, with the epochs of a description.
+pub(crate) async fn amend(
+    runtime: &Arc<Coordinators>,
+    key: SharePartitionKey,
+    described: &StateSummary,
+    change: StateChange,
+) -> Result<(), ErrorCode> {
+    let write = Write { leader_epoch: described.leader_epoch, epoch: described.epoch, change };
+    execute(runtime, key, Operation::Write(write)).await.map(drop)
+}
+
 /// The summary of a share partition; `None` if it has no state.
 ///
 /// # Errors

@@ -4,7 +4,7 @@ use std::net::IpAddr;
 use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 
-use chronik_controller::{RECORD_VERSION, RECOVERY_LEVEL};
+use chronik_controller::{RECORD_VERSION, RECOVERY_LEVEL, RELEASE_14_LEVEL};
 use chronik_env::{Env, LogLimit};
 use chronik_log::VolumeHealth;
 use chronik_log::{AdmitError, AppendPermit, Storage};
@@ -156,6 +156,11 @@ impl Core {
     /// Whether all nodes support the messages of [`RECOVERY_LEVEL`].
     pub fn has_recovery_level(&self) -> bool {
         self.committed.borrow().image.feature(RECORD_VERSION) >= Some(RECOVERY_LEVEL)
+    }
+
+    /// Whether all nodes support the messages of [`RELEASE_14_LEVEL`].
+    pub fn has_release_14_level(&self) -> bool {
+        self.committed.borrow().image.feature(RECORD_VERSION) >= Some(RELEASE_14_LEVEL)
     }
 
     /// What the controller has found about the speed of this node's disks.

@@ -1,6 +1,8 @@
 //! Share groups at the leader of a partition: the sessions of members, and a driver for each share partition in use.
 //!
 //! ```text
+//! ReceiveJobs, SettleJobs ─► jobs ─┐
+//!                                  ▼
 //! ShareFetch ───────► session ─► driver ─► acquire ─► log reader
 //! ShareAcknowledge ─► session ─► driver ─► task ─┬─► state store (one write in flight)
 //!                                                ├─► timer of locks and delays
@@ -18,6 +20,7 @@
 pub mod acquire;
 pub mod dead_letters;
 pub mod driver;
+pub mod jobs;
 mod metrics;
 pub(crate) mod problems;
 pub mod report;
@@ -192,13 +195,14 @@ impl Feature for Queues {
     }
 
     fn message_kinds(&self) -> &'static [u16] {
-        &[kind::DESCRIBE_QUEUES, kind::APPEND_DEAD_LETTERS]
+        &[kind::DESCRIBE_QUEUES, kind::CHECK_RECEIPTS, kind::APPEND_DEAD_LETTERS]
     }
 
     fn handle<'a>(&'a self, message: &'a Message) -> BoxFuture<'a, Option<Message>> {
         Box::pin(async {
             match message.kind {
                 kind::DESCRIBE_QUEUES => states::handle(self, message),
+                kind::CHECK_RECEIPTS => jobs::group_changes::handle(self, message),
                 _ => dead_letters::APPEND.handle(&self.core, message).await,
             }
         })

@@ -186,6 +186,10 @@ apis! {{
     DescribeDeletedTopics = 0x4353: Api::new(0, 0, Some(0));
     RestoreTopic = 0x4354: Api::new(0, 0, Some(0));
     EraseRows = 0x4355: Api::new(0, 0, Some(0));
+    OpenQueue = 0x4356: Api::new(0, 0, Some(0));
+    ReceiveJobs = 0x4357: Api::new(0, 0, Some(0));
+    SettleJobs = 0x4358: Api::new(0, 0, Some(0));
+    CountJobs = 0x4359: Api::new(0, 0, Some(0));
 }}
 
 /// The API key in the first frame of a connection between nodes. Not used by Kafka and its extensions,

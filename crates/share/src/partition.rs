@@ -16,11 +16,13 @@ pub(crate) mod acknowledge;
 pub(crate) mod acquire;
 #[cfg(test)]
 pub(crate) mod model;
+pub(crate) mod receipts;
 #[cfg(test)]
 mod tests;
 mod write;
 
 use std::ops::Range;
+use std::sync::Arc;
 
 use chronik_types::{Monotonic, Offset};
 
@@ -35,6 +37,8 @@ pub struct SharePartition {
     next_deadline: Option<Monotonic>,
     /// Whether a range can be [`WriteStatus::Unwritten`].
     has_unwritten: bool,
+    /// See [`Self::serve_receipts`].
+    serves_receipts: bool,
     counts: Counts,
 }
 
@@ -45,8 +49,10 @@ pub struct DeadLetters {
     pub offsets: Range<Offset>,
     /// The number of their deliveries.
     pub delivery_count: i16,
-    /// The reason.
+    /// The way in which their last delivery has ended.
     pub cause: DeadLetterCause,
+    /// The text of a worker.
+    pub reason: Option<Arc<str>>,
 }
 
 /// The numbers of records in each state.
@@ -109,7 +115,8 @@ impl SharePartition {
     pub fn dead_letters(&self) -> impl Iterator<Item = DeadLetters> {
         self.ranges.iter().filter_map(|(offsets, delivery)| match delivery.state {
             RecordState::Archiving(cause) if delivery.write == WriteStatus::Written => {
-                Some(DeadLetters { offsets, delivery_count: delivery.count, cause })
+                let reason = delivery.reason.clone();
+                Some(DeadLetters { offsets, delivery_count: delivery.count, cause, reason })
             }
             _ => None,
         })
@@ -185,11 +192,11 @@ impl SharePartition {
     fn room(&self, config: &ShareConfig) -> i64 {
         // Members need not wait for the write of other members' acknowledgements.
         let window = self.expected_start()..self.ranges.end();
-        if config.retry_delay.is_zero() {
+        if config.retry_delay.is_zero() && !self.serves_receipts {
             return config.record_locks_max - len(&window);
         }
 
-        // A delayed record must not stop the others. Completed ranges count once, which bounds the state.
+        // A delayed record or a long job must not stop the others. Completed ranges count once, which bounds the state.
         let used =
             |(span, state): (Span, &Delivery)| if state.is_complete() { 1 } else { len(&span) };
         config.record_locks_max - self.ranges.within(window).map(used).sum::<i64>()

@@ -78,6 +78,8 @@ pub(crate) struct Delivery {
     pub write: WriteStatus,
     /// The acknowledgement that has led to `state`, until it is written.
     pub pending: Option<PendingOutcome>,
+    /// The last reason that a worker has given for a failure. It is not stored.
+    pub reason: Option<Arc<str>>,
 }
 
 /// An acknowledgement that the state store does not have yet.
@@ -96,6 +98,7 @@ impl Delivery {
         batch_len: 0,
         write: WriteStatus::Written,
         pending: None,
+        reason: None,
     };
 
     pub fn is_acquirable(&self) -> bool {
@@ -133,6 +136,21 @@ impl Delivery {
     /// The same with another state, which must be written.
     pub fn changed_to(&self, state: RecordState) -> Self {
         Self { state, write: WriteStatus::Unwritten, ..self.clone() }
+    }
+
+    /// The same after an acknowledgement by the owner of `lock`.
+    pub fn acknowledged(&self, lock: Lock, outcome: Outcome, state: RecordState) -> Self {
+        Self { pending: Some(PendingOutcome { outcome, lock }), ..self.changed_to(state) }
+    }
+
+    /// The same with another end of its lock.
+    pub fn renewed(&self, lock: Lock, deadline: Monotonic) -> Self {
+        self.with(RecordState::Acquired(Lock { deadline, ..lock }))
+    }
+
+    /// The same as before a delivery that has not reached its owner.
+    pub fn unacquired(&self) -> Self {
+        Self { count: self.count - 1, ..self.with(RecordState::Available) }
     }
 }
 

@@ -2,6 +2,7 @@
 
 pub(crate) mod delete_records;
 pub(crate) mod fetch;
+pub(crate) mod jobs;
 mod leader_check;
 pub(crate) mod leader_hint;
 pub(crate) mod list_offsets;

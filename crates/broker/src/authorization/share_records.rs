@@ -1,7 +1,9 @@
 //! Rights for the records of share groups. As in Fetch, each partition is authorized when it is used.
 
 use chronik_protocol::messages::{
-    ShareAcknowledgeRequest, ShareAcknowledgeResponse, ShareFetchRequest, ShareFetchResponse,
+    CountJobsRequest, CountJobsResponse, OpenQueueRequest, OpenQueueResponse, ReceiveJobsRequest,
+    ReceiveJobsResponse, SettleJobsRequest, SettleJobsResponse, ShareAcknowledgeRequest,
+    ShareAcknowledgeResponse, ShareFetchRequest, ShareFetchResponse,
 };
 use chronik_security::acl::Operation;
 
@@ -17,4 +19,17 @@ whole_requests! {
     ShareAcknowledgeRequest<'a>, ShareAcknowledgeResponse:
         |ctx, request| request.group_id.as_ref().is_none_or(|id| ctx.allows_group(Operation::Read, id)),
         else GroupAuthorizationFailed;
+}
+
+unrestricted! { OpenQueueResponse<'_>, ReceiveJobsResponse<'_>, SettleJobsResponse<'_>, CountJobsResponse }
+
+whole_requests! {
+    OpenQueueRequest<'a>, OpenQueueResponse:
+        |ctx, request| ctx.allows_group(Operation::Read, &request.group_id), else GroupAuthorizationFailed, error_message;
+    ReceiveJobsRequest<'a>, ReceiveJobsResponse:
+        |ctx, request| ctx.allows_group(Operation::Read, &request.group_id), else GroupAuthorizationFailed;
+    SettleJobsRequest<'a>, SettleJobsResponse:
+        |ctx, request| ctx.allows_group(Operation::Read, &request.group_id), else GroupAuthorizationFailed;
+    CountJobsRequest<'a>, CountJobsResponse:
+        |ctx, request| ctx.allows_group(Operation::Describe, &request.group_id), else GroupAuthorizationFailed;
 }

@@ -6,7 +6,7 @@
 //!                    └► memory ─► stream between nodes ─► memory ─► connection task ─► router   other broker
 //! ```
 //!
-//! The HTTP proxy uses the same kind of stream to reach the proxy of the node that has a consumer instance or a receipt.
+//! The HTTP proxy uses the same kind of stream to reach the proxy of the node that has a consumer instance.
 //!
 //! **Invariants**
 //! - Only this process and admitted nodes of the cluster can name a caller. An HTTP client has no part in the first message of

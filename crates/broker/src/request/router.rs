@@ -26,7 +26,7 @@ pub(crate) use crate::api::cluster::relayed_requests::handle as route_relayed;
 
 /// Defines `dispatch`, which calls the handler of the request's API.
 macro_rules! handlers {
-    ($($api:ident => $group:ident::$module:ident $(::$handler:ident)?;)+) => {
+    ($($api:ident => $group:ident::$module:ident $(::$handler:ident)*;)+) => {
         async fn dispatch(mut ctx: RequestContext, frame: RequestFrame, body: usize) -> ServiceResponse {
             let body = frame.bytes.get(body..).unwrap_or_default();
             match ctx.api_key {
@@ -44,7 +44,7 @@ macro_rules! handlers {
                     match authorize(&ctx, body) {
                         Ok((request, denied)) => {
                             // Without the box, every request would allocate the state of the largest handler.
-                            let output = Box::pin(api::$group::$module $(::$handler)?(&ctx, request)).await;
+                            let output = Box::pin(api::$group::$module $(::$handler)*(&ctx, request)).await;
                             if !ctx.must_authorize_again() {
                                 break output.into_service_response(ctx, denied);
                             }
@@ -137,6 +137,10 @@ handlers! {
     DescribeRoles => roles::describe;
     DescribeOwnRights => rights::describe_own;
     DescribeDecision => rights::describe_decision;
+    OpenQueue => records::jobs::open;
+    ReceiveJobs => records::jobs::receive::handle;
+    SettleJobs => records::jobs::settle::handle;
+    CountJobs => records::jobs::count;
 }
 
 /// Processes one request.

@@ -177,6 +177,8 @@ fn all(g: impl Fn() -> Samples, version: u32) -> Vec<Sample> {
     }
     if version >= 14 {
         all.extend(incomplete_leader_samples(version));
+        all.push(sample(kind::CHECK_RECEIPTS, "", &"workers".to_owned(), version));
+        all.push(sample(kind::RECEIPT_LOCKS, "", &3_u64, version));
     }
     for n in 0..REQUESTS {
         let request = samples::request(n, &mut g());

@@ -195,6 +195,7 @@ async fn write(
         max_bytes,
         originals,
         copies_records: config.copies_records,
+        copies_headers: config.copies_headers,
     };
     let read_bytes = source.originals.iter().map(bytes::Bytes::len).sum();
     let all = letters.clone();

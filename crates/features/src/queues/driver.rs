@@ -13,7 +13,9 @@ use chronik_coordinator::share_state::{SharePartitionKey, StateChange};
 use chronik_core::error::RequestError;
 use chronik_core::partition::Partition;
 use chronik_core::partition::latch::Latch;
-use chronik_share::{Acknowledgements, ShareConfig, SharePartition};
+use chronik_share::{
+    AcknowledgeError, Acknowledgements, ReceiptHolder, Settlement, ShareConfig, SharePartition,
+};
 use chronik_types::{ErrorCode, Monotonic, Offset};
 use parking_lot::Mutex;
 use tokio::sync::{Notify, oneshot};
@@ -21,10 +23,14 @@ use tokio::sync::{Notify, oneshot};
 use crate::queues::Queues;
 use crate::queues::acquire::ReadBatches;
 use crate::queues::dead_letters::LetterFailure;
+use crate::queues::jobs::decoding::DecodedRecords;
 use crate::queues::report::SharePartitionReport;
 
 /// The time for which batches that were read wait for other fetches. They use the memory budget of all consumers.
 const KEEP_BATCHES: Duration = Duration::from_secs(1);
+/// Workers with receipts have no session whose start would show a reset of the group. Its coordinator announces one
+/// (`jobs::group_changes`), and this is the time after which they notice it without that message.
+const RECEIPT_CHECK_INTERVAL: Duration = Duration::from_secs(5);
 
 /// One share partition on its leader, shared by the requests of the members and by its task.
 pub struct ShareDriver {
@@ -34,6 +40,8 @@ pub struct ShareDriver {
     pub(super) default_reset: OffsetReset,
     /// The batches after the last acquired one. The lock is the right to select records, and ends with its request.
     pub(super) batches: tokio::sync::Mutex<ReadBatches>,
+    /// The next jobs of a large batch. They are dropped together with [`Self::batches`].
+    pub(super) decoded: Mutex<Option<Arc<DecodedRecords>>>,
     pub(super) write_due: Notify,
     pub timer_changed: Notify,
     pub(super) dead_letters_due: Notify,
@@ -48,6 +56,8 @@ struct DriverState {
     /// The acknowledgements that wait for the next write.
     unwritten: Vec<WriteWaiter>,
     check: EpochCheck,
+    /// The time at which a worker with receipts has last caused a check; `None` if none has read this partition.
+    receipts_checked: Option<Monotonic>,
     /// The time at which the timer wakes.
     timer: Monotonic,
     last_fetch: Monotonic,
@@ -81,6 +91,14 @@ pub(super) struct WriteInFlight(Vec<WriteWaiter>);
 /// An acknowledgement whose write is not complete.
 pub struct PendingWrite(oneshot::Receiver<Result<(), ErrorCode>>);
 
+/// The outcome of a settlement.
+pub struct Settled {
+    /// In the order of the records.
+    pub results: Vec<Result<(), AcknowledgeError>>,
+    /// The write on which the successful ones depend.
+    pub write: Option<PendingWrite>,
+}
+
 impl PendingWrite {
     pub async fn result(self) -> Result<(), ErrorCode> {
         self.0.await.unwrap_or(Err(ErrorCode::NotLeaderOrFollower))
@@ -109,10 +127,21 @@ impl DriverState {
         }
     }
 
+    fn awaits_state(&self) -> bool {
+        matches!(self.phase, DriverPhase::Loading) || self.check != EpochCheck::Done
+    }
+
     /// The time at which the timer has work.
     fn next_timer(&self) -> Option<Monotonic> {
         let DriverPhase::Active(share, _) = &self.phase else { return None };
         share.next_deadline().into_iter().chain(self.batches_until).min()
+    }
+
+    /// A wait for the write that has the changes so far.
+    fn next_write(&mut self) -> PendingWrite {
+        let (sender, receiver) = oneshot::channel();
+        self.unwritten.push(sender);
+        PendingWrite(receiver)
     }
 
     /// Calls the state machine, if it is loaded.
@@ -139,6 +168,7 @@ impl ShareDriver {
             waiters: Vec::new(),
             unwritten: Vec::new(),
             check: EpochCheck::Done,
+            receipts_checked: None,
             timer: now,
             last_fetch: now,
             batches_until: None,
@@ -149,6 +179,7 @@ impl ShareDriver {
             partition,
             default_reset,
             batches: tokio::sync::Mutex::default(),
+            decoded: Mutex::default(),
             write_due: Notify::new(),
             timer_changed: Notify::new(),
             dead_letters_due: Notify::new(),
@@ -170,6 +201,29 @@ impl ShareDriver {
         }
         state.waiters.push(Arc::downgrade(latch));
         state.readiness()
+    }
+
+    /// Precedes [`Self::watch`] for a worker with receipts.
+    pub fn serve_receipts(&self, queues: &Queues, config: &ShareConfig) {
+        self.change(queues, |state, now| {
+            state.call(config, SharePartition::serve_receipts);
+            let is_recent = |checked: Monotonic| now.since(checked) < RECEIPT_CHECK_INTERVAL;
+            if !state.receipts_checked.is_some_and(is_recent) {
+                state.receipts_checked = Some(now);
+                state.check = EpochCheck::Due;
+                self.write_due.notify_one();
+            }
+        });
+    }
+
+    /// Whether a worker with receipts has read this partition.
+    pub(super) fn has_served_receipts(&self) -> bool {
+        self.state.lock().receipts_checked.is_some()
+    }
+
+    /// Whether acquisitions wait for the state store.
+    pub fn awaits_state(&self) -> bool {
+        self.state.lock().awaits_state()
     }
 
     pub fn readiness(&self) -> Readiness {
@@ -195,10 +249,26 @@ impl ShareDriver {
             if !needs_write {
                 return Ok(None);
             }
+            Ok(Some(state.next_write()))
+        })
+    }
 
-            let (sender, receiver) = oneshot::channel();
-            state.unwritten.push(sender);
-            Ok(Some(PendingWrite(receiver)))
+    /// Settles records, if the state is loaded.
+    pub fn settle(
+        &self,
+        queues: &Queues,
+        config: &ShareConfig,
+        records: &[(ReceiptHolder, Offset)],
+        settlement: &Settlement,
+    ) -> Option<Settled> {
+        self.change(queues, |state, now| {
+            let results: Vec<_> = state.call(config, |share| {
+                let settle =
+                    |(holder, offset): &_| share.settle(holder, *offset, settlement, now, config);
+                records.iter().map(settle).collect()
+            })?;
+            let needs_write = settlement.needs_write() && results.iter().any(Result::is_ok);
+            Some(Settled { results, write: needs_write.then(|| state.next_write()) })
         })
     }
 
@@ -229,11 +299,14 @@ impl ShareDriver {
     ) -> T {
         let mut state = self.state.lock();
         let before = state.readiness();
+        let awaited_state = state.awaits_state();
         let result = change(&mut state, queues.coordinators.clock.now());
 
         let wakes_fetches = match (before, state.readiness()) {
             (Readiness::At(before), Readiness::At(after)) => after < before,
-            (_, after) => after != Readiness::Blocked,
+            // A request for jobs waits for the state store, but not for room in the window.
+            (_, Readiness::Blocked) => awaited_state && !state.awaits_state(),
+            _ => true,
         };
         let woken = if wakes_fetches { std::mem::take(&mut state.waiters) } else { Vec::new() };
 
@@ -334,6 +407,7 @@ impl ShareDriver {
                 match self.batches.try_lock() {
                     Ok(mut batches) => {
                         batches.clear();
+                        *self.decoded.lock() = None;
                         state.batches_until = None;
                     }
                     // A fetch is using them.

@@ -32,8 +32,6 @@ pub(super) async fn run(queues: Arc<Queues>, driver: Arc<ShareDriver>) {
         error = store(&queues, &driver) => match error {
             ErrorCode::FencedStateEpoch => None,
             ErrorCode::FencedLeaderEpoch => Some(ErrorCode::NotLeaderOrFollower),
-            // As in Kafka. The coordinator assigns only partitions whose state it has initialized.
-            ErrorCode::GroupIdNotFound => Some(ErrorCode::UnknownServerError),
             error => Some(error),
         },
         () = timer(&queues, &driver) => None,
@@ -125,7 +123,7 @@ async fn load(queues: &Arc<Queues>, driver: &ShareDriver) -> Result<StateEpoch, 
 }
 
 /// The offset at which a group begins to read a partition.
-async fn initial_offset(
+pub(super) async fn initial_offset(
     queues: &Queues,
     partition: &Partition,
     reset: OffsetReset,

@@ -8,7 +8,7 @@ use chronik_types::{ErrorCode, Monotonic, Offset};
 
 use super::{SharePartition, after_failure, dead};
 use crate::ShareConfig;
-use crate::ranges::{DeadLetterCause, Delivery, Lock, Outcome, PendingOutcome, RecordState, Span};
+use crate::ranges::{DeadLetterCause, Delivery, Outcome, RecordState, Span};
 
 // Kafka's numbers for the types of acknowledgements.
 const GAP: i8 = 0;
@@ -96,7 +96,7 @@ const NEVER_DELIVERED: AcknowledgeError = AcknowledgeError {
     code: ErrorCode::InvalidRequest,
     message: "An offset is above all records that were acquired.",
 };
-const RENEWAL_DISABLED: AcknowledgeError = AcknowledgeError {
+pub(super) const RENEWAL_DISABLED: AcknowledgeError = AcknowledgeError {
     code: ErrorCode::InvalidRecordState,
     message: "Locks cannot be renewed, because the group has share.renew.acknowledge.enable=false.",
 };
@@ -131,14 +131,10 @@ impl SharePartition {
                     _ => {
                         debug_assert_eq!(code, RENEW, "the constructor refuses unknown types");
                         counts.renewed += records;
-                        let deadline = now.after(config.lock_duration);
-                        return Some(
-                            delivery.with(RecordState::Acquired(Lock { deadline, ..lock })),
-                        );
+                        return Some(delivery.renewed(lock, now.after(config.lock_duration)));
                     }
                 };
-                let pending = Some(PendingOutcome { outcome, lock });
-                Some(Delivery { pending, ..delivery.changed_to(state) })
+                Some(delivery.acknowledged(lock, outcome, state))
             });
         }
         Ok(needs_write)

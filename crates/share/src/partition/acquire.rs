@@ -244,10 +244,7 @@ impl SharePartition {
                 if delivery.lock_of(member).is_none() || delivery.count != range.delivery_count {
                     return None;
                 }
-                Some(Delivery {
-                    count: delivery.count - 1,
-                    ..delivery.with(RecordState::Available)
-                })
+                Some(delivery.unacquired())
             });
         }
     }

@@ -23,7 +23,13 @@ impl SharePartition {
     ) -> Self {
         let ranges = Ranges::new(start);
         let counts = Counts::default();
-        let mut this = Self { ranges, next_deadline: None, has_unwritten: false, counts };
+        let mut this = Self {
+            ranges,
+            next_deadline: None,
+            has_unwritten: false,
+            serves_receipts: false,
+            counts,
+        };
 
         for range in stored {
             let span = range.first..range.last.next();
@@ -137,9 +143,9 @@ impl SharePartition {
 }
 
 fn written(delivery: &Delivery) -> Delivery {
+    let written = Delivery { write: WriteStatus::Written, pending: None, ..delivery.clone() };
     // Completed ranges can then be joined.
-    let batch_len = if delivery.is_complete() { 0 } else { delivery.batch_len };
-    Delivery { batch_len, write: WriteStatus::Written, pending: None, ..delivery.clone() }
+    if written.is_complete() { Delivery { batch_len: 0, reason: None, ..written } } else { written }
 }
 
 fn stored(span: &Span, delivery: &Delivery) -> StoredRange {

@@ -276,6 +276,10 @@ impl FetchedPartition {
             Readiness::At(next) => return Some((Arc::clone(driver), next)),
             Readiness::Blocked => {}
             Readiness::Ended(None) => latch.count_down(),
+            // As in Kafka. The coordinator assigns only partitions whose state it has initialized.
+            Readiness::Ended(Some(ErrorCode::GroupIdNotFound)) => {
+                self.error = ErrorCode::UnknownServerError;
+            }
             Readiness::Ended(Some(code)) => self.error = code,
         }
         None

@@ -51,7 +51,8 @@ pub enum ShareChange<'r> {
     None,
     /// Lists partitions whose start offsets an operator sets. The group must be empty, and is created if necessary.
     Reset(&'r [TopicPartition]),
-    /// The same for a restored topic. No member can read it yet, so the group need not be empty.
+    /// The same for a restored topic, or for one that is read without members. No member loses state, so the group need not
+    /// be empty.
     Restore(&'r [TopicPartition]),
     /// Starts the deletion of these topics, or of all. The group must be empty.
     Delete(Option<&'r [TopicId]>),

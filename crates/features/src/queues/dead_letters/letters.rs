@@ -3,7 +3,7 @@
 use std::sync::Arc;
 
 use bytes::{Bytes, BytesMut};
-use chronik_protocol::batch::{BatchBuilder, Header, RecordRef, batches, records};
+use chronik_protocol::batch::{BatchBuilder, Header, HeadersIter, RecordRef, batches, records};
 use chronik_share::{DeadLetterCause, DeadLetters};
 use chronik_types::{Offset, Timestamp};
 
@@ -11,22 +11,28 @@ use chronik_types::{Offset, Timestamp};
 const BATCH_BYTES: usize = 1 << 20;
 /// An upper bound for the lengths and other fields of a letter, besides its key, value and headers.
 const FIELD_BYTES: usize = 48;
+/// The same for the lengths of a further header.
+const HEADER_FIELD_BYTES: usize = 10;
+/// The start of the names of the headers that describe a letter.
+const OWN_HEADERS: &[u8] = b"__dlq.errors.";
 
 /// A record that needs a dead letter.
-#[derive(Clone, Copy, Debug)]
+#[derive(Clone, Debug)]
 pub(super) struct Letter {
     pub offset: Offset,
     delivery_count: i16,
     cause: DeadLetterCause,
+    reason: Option<Arc<str>>,
 }
 
 impl Letter {
     pub fn each(ranges: impl Iterator<Item = DeadLetters>) -> impl Iterator<Item = Self> {
-        ranges.flat_map(|DeadLetters { offsets, delivery_count, cause }| {
+        ranges.flat_map(|DeadLetters { offsets, delivery_count, cause, reason }| {
             (offsets.start.0..offsets.end.0).map(move |at| Self {
                 offset: Offset(at),
                 delivery_count,
                 cause,
+                reason: reason.clone(),
             })
         })
     }
@@ -44,6 +50,8 @@ pub(super) struct LetterSource {
     pub originals: Vec<Bytes>,
     /// Whether letters get the keys and values of their records.
     pub copies_records: bool,
+    /// Whether letters get the headers of their records.
+    pub copies_headers: bool,
 }
 
 /// A batch of letters.
@@ -90,7 +98,8 @@ impl LetterSource {
             let mut of_batch = take_below(&mut rest, header.next_offset());
 
             let has_gaps = header.record_count <= header.last_offset_delta;
-            let needs_records = !of_batch.is_empty() && (has_gaps || self.copies_records);
+            let needs_records =
+                !of_batch.is_empty() && (has_gaps || self.copies_records || self.copies_headers);
             if needs_records {
                 match records(bytes, decompressed_max) {
                     Ok(originals) => {
@@ -98,8 +107,7 @@ impl LetterSource {
                             built.without_record +=
                                 take_below(&mut of_batch, original.offset).len();
                             for letter in take_below(&mut of_batch, original.offset.next()) {
-                                let content = self.copies_records.then_some(&original);
-                                self.add(builder, letter, content)?;
+                                self.add(builder, letter, Some(&original))?;
                             }
                         }
                         built.without_record += of_batch.len();
@@ -113,7 +121,7 @@ impl LetterSource {
         rest.iter().try_for_each(|letter| self.add(builder, letter, None))
     }
 
-    /// Adds a letter, without key and value if the topic would reject them. `None` if the batch is full.
+    /// Adds a letter, without the parts of its record if the topic would reject them. `None` if the batch is full.
     fn add(
         &self,
         builder: &mut BatchBuilder,
@@ -136,22 +144,53 @@ impl LetterSource {
             ("__dlq.errors.delivery.count", &delivery_count),
             ("__dlq.errors.message", message),
         ];
-        let header_bytes: usize = headers.iter().map(|(key, value)| key.len() + value.len()).sum();
-        let headers = headers
+        let own_bytes: usize = headers.iter().map(|(key, value)| key.len() + value.len()).sum();
+        let reason = letter.reason.as_deref().map(|reason| ("__dlq.errors.reason", reason));
+        let reason_bytes =
+            reason.map_or(0, |(key, text)| HEADER_FIELD_BYTES + key.len() + text.len());
+        let own_headers = headers.into_iter().chain(reason);
+        let own_headers = own_headers
             .map(|(key, value)| Header { key: key.as_bytes(), value: Some(value.as_bytes()) });
 
-        let mut key = original.and_then(|record| record.key);
-        let mut value = original.and_then(|record| record.value);
-        let content_bytes = key.map_or(0, <[u8]>::len) + value.map_or(0, <[u8]>::len);
-        let bytes = builder.batch_bytes() + FIELD_BYTES + header_bytes + content_bytes;
+        let copy = original.map(|record| self.copy_of(record)).unwrap_or_default();
+        let bytes = builder.batch_bytes() + FIELD_BYTES + own_bytes + reason_bytes + copy.bytes();
         if builder.record_count() > 0 && bytes > self.max_bytes.min(BATCH_BYTES) {
             return None;
         }
-        if bytes > self.max_bytes {
-            key = None;
-            value = None;
+
+        let copy = if bytes > self.max_bytes { RecordCopy::default() } else { copy };
+        let headers = Vec::from_iter(copy.headers().chain(own_headers));
+        builder.append(self.now, copy.key, copy.value, &headers).ok()
+    }
+
+    fn copy_of<'r>(&self, record: &RecordRef<'r>) -> RecordCopy<'r> {
+        RecordCopy {
+            key: record.key.filter(|_| self.copies_records),
+            value: record.value.filter(|_| self.copies_records),
+            headers: if self.copies_headers { record.headers } else { HeadersIter::default() },
         }
-        builder.append(self.now, key, value, &headers).ok()
+    }
+}
+
+/// The parts of a record that its letter gets.
+#[derive(Default)]
+struct RecordCopy<'r> {
+    key: Option<&'r [u8]>,
+    value: Option<&'r [u8]>,
+    headers: HeadersIter<'r>,
+}
+
+impl<'r> RecordCopy<'r> {
+    /// A replayed record has the headers of its earlier letter, which would contradict the new ones.
+    fn headers(&self) -> impl Iterator<Item = Header<'r>> + use<'r> {
+        self.headers.filter(|header| !header.key.starts_with(OWN_HEADERS))
+    }
+
+    fn bytes(&self) -> usize {
+        let len = |part: Option<&[u8]>| part.map_or(0, <[u8]>::len);
+        let header_bytes =
+            |header: Header<'_>| HEADER_FIELD_BYTES + header.key.len() + len(header.value);
+        len(self.key) + len(self.value) + self.headers().map(header_bytes).sum::<usize>()
     }
 }
 

@@ -118,6 +118,10 @@ macro_rules! if_theirs {
     (EraseRows $checks:block) => {};
     (DescribeOwnRights $checks:block) => {};
     (DescribeDecision $checks:block) => {};
+    (OpenQueue $checks:block) => {};
+    (ReceiveJobs $checks:block) => {};
+    (SettleJobs $checks:block) => {};
+    (CountJobs $checks:block) => {};
     (StreamsGroupHeartbeat $checks:block) => {};
     (StreamsGroupDescribe $checks:block) => {};
     (StreamsGroupTopologyDescriptionUpdate $checks:block) => {};

@@ -1,0 +1,126 @@
+//! SettleJobs: each receipt has its own result. The response is deferred until the new state of the records is replicated.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use chronik_core::error::RequestError;
+use chronik_features::queues::ShareSettings;
+use chronik_features::queues::driver::PendingWrite;
+use chronik_protocol::messages::{
+    SettleJobsRequest, SettleJobsResponse, SettledReceipt, SettledResult,
+};
+use chronik_security::acl::Operation;
+use chronik_share::{AcknowledgeError, ReceiptHolder, Settlement};
+use chronik_types::{ErrorCode, Offset, TopicId, TopicPartition};
+
+use super::find_topic;
+use crate::request::context::RequestContext;
+use crate::request::handler::Deferred;
+
+/// Consecutive receipts of one partition, after they are applied.
+struct Applied {
+    results: Vec<Result<(), RequestError>>,
+    /// The successful ones depend on it.
+    write: Option<PendingWrite>,
+}
+
+/// Handles SettleJobs.
+pub(crate) async fn handle(
+    ctx: &RequestContext,
+    request: SettleJobsRequest<'_>,
+) -> Deferred<impl Future<Output = SettleJobsResponse<'static>> + Send + use<>> {
+    let applied = apply_all(ctx, &request);
+    Deferred::Response(async move {
+        let mut response = SettleJobsResponse::default();
+        let Some(applied) = applied else {
+            response.error_code = ErrorCode::InvalidRequest.code();
+            return response;
+        };
+
+        for Applied { results, write } in applied {
+            let written = match write {
+                Some(write) => write.result().await,
+                None => Ok(()),
+            };
+            for result in results {
+                let error = result.and(written.map_err(RequestError::from)).err();
+                let RequestError { code, message, .. } = error.unwrap_or(ErrorCode::None.into());
+                response
+                    .results
+                    .push(SettledResult { error_code: code.code(), error_message: message });
+            }
+        }
+        response
+    })
+}
+
+/// `None` if the request is invalid.
+fn apply_all(ctx: &RequestContext, request: &SettleJobsRequest<'_>) -> Option<Vec<Applied>> {
+    if request.receipts.len() > SettleJobsRequest::RECEIPTS_MAX {
+        return None;
+    }
+    let settlement = settlement_of(request)?;
+    let group = Arc::from(&*request.group_id);
+
+    let of_partitions = request.receipts.chunk_by(|a, b| partition_of(a) == partition_of(b));
+    let apply_some = |receipts: &[SettledReceipt]| {
+        apply(ctx, &group, receipts, &settlement).unwrap_or_else(|error| Applied {
+            results: vec![Err(error); receipts.len()],
+            write: None,
+        })
+    };
+    Some(of_partitions.map(apply_some).collect())
+}
+
+fn settlement_of(request: &SettleJobsRequest<'_>) -> Option<Settlement> {
+    let delay = u64::try_from(request.delay_ms).ok().map(Duration::from_millis);
+    let reason = request.reason.as_deref().and_then(|text| {
+        let end = text.floor_char_boundary(SettleJobsRequest::REASON_BYTES_MAX);
+        text.get(..end).map(Arc::from)
+    });
+    match request.action {
+        SettleJobsRequest::ACCEPT => Some(Settlement::Accept),
+        SettleJobsRequest::RELEASE => Some(Settlement::Release { delay, reason }),
+        SettleJobsRequest::REJECT => Some(Settlement::Reject { reason }),
+        SettleJobsRequest::RENEW => Some(Settlement::Renew),
+        SettleJobsRequest::WITHDRAW => Some(Settlement::Withdraw),
+        _ => None,
+    }
+}
+
+fn partition_of(receipt: &SettledReceipt) -> TopicPartition {
+    TopicPartition { topic_id: TopicId(receipt.topic_id), partition: receipt.partition }
+}
+
+/// The receipts are of one partition.
+fn apply(
+    ctx: &RequestContext,
+    group: &Arc<str>,
+    receipts: &[SettledReceipt],
+    settlement: &Settlement,
+) -> Result<Applied, RequestError> {
+    let stale = |cause| RequestError::with_message(ErrorCode::InvalidRecordState, cause);
+    let tp = receipts.first().map(partition_of).ok_or(ErrorCode::InvalidRequest)?;
+    find_topic(ctx, tp.topic_id, Operation::Read).map_err(|code| match code {
+        ErrorCode::UnknownTopicId => stale("The topic was deleted."),
+        code => code.into(),
+    })?;
+
+    let principal = ctx.principal().as_str();
+    let record = |receipt: &SettledReceipt| {
+        (ReceiptHolder::new(receipt.delivery_id, principal), Offset(receipt.offset))
+    };
+    let records = Vec::from_iter(receipts.iter().map(record));
+
+    let queues = &ctx.broker.features.queues;
+    let config = ShareSettings::of(queues, group).config;
+    let driver = queues.loaded(group, tp);
+    let settled = driver.and_then(|driver| driver.settle(queues, &config, &records, settlement));
+    let settled = settled.ok_or_else(|| {
+        stale("The leader that has locked the record has no locks of this group and partition.")
+    })?;
+
+    let explained = |error: AcknowledgeError| RequestError::with_message(error.code, error.message);
+    let results = settled.results.into_iter().map(|result| result.map_err(explained)).collect();
+    Ok(Applied { results, write: settled.write })
+}

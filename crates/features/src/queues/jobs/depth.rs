@@ -1,0 +1,53 @@
+//! The depth of a queue in one partition.
+
+use std::sync::Arc;
+
+use chronik_config_keys::OffsetReset;
+use chronik_coordinator::share_state::SharePartitionKey;
+use chronik_coordinator_runtime::share_state;
+use chronik_types::{ErrorCode, TopicPartition};
+
+use crate::queues::{Queues, group_config, task};
+
+/// The numbers of records that are not done.
+#[derive(Clone, Copy, Debug, Default)]
+pub struct Depth {
+    /// It also counts the offsets without a record that no worker has passed yet.
+    pub waiting: i64,
+    pub in_flight: i64,
+    pub delayed: i64,
+}
+
+/// Loads nothing, and stores no start offset. A new group has the records that its first worker would get.
+///
+/// # Errors
+/// If this broker does not lead the partition, or the state is not available.
+pub async fn of(queues: &Queues, group: &Arc<str>, tp: TopicPartition) -> Result<Depth, ErrorCode> {
+    let partition = queues.core.partitions.by_id(tp).map_err(|error| error.code)?;
+    if partition.has_ended() || partition.check_readable().is_err() {
+        return Err(ErrorCode::NotLeaderOrFollower);
+    }
+    if !partition.is_high_watermark_current() {
+        return Err(ErrorCode::OffsetNotAvailable);
+    }
+
+    let key = SharePartitionKey { group: Arc::clone(group), tp };
+    let stored = share_state::describe(&queues.coordinators, key).await?;
+    let start = match stored.and_then(|stored| stored.start) {
+        Some(start) => start.max(partition.log_start()),
+        None => {
+            let reset = group_config(queues, group).offset_reset();
+            task::initial_offset(queues, &partition, reset.unwrap_or(OffsetReset::Earliest)).await?
+        }
+    };
+    let completed = stored.map_or(0, |stored| stored.completed);
+    let open = partition.log.high_watermark().since(start) - completed;
+
+    // Only the memory of the leader has locks and delays.
+    let report = queues.loaded(group, tp).and_then(|driver| driver.report());
+    let loaded = report.map(|report| report.records).unwrap_or_default();
+    let in_flight = loaded.in_flight.cast_signed();
+    let delayed = loaded.delayed.cast_signed();
+    let waiting = open - in_flight - delayed - loaded.archiving.cast_signed();
+    Ok(Depth { waiting: waiting.max(0), in_flight, delayed })
+}
