@@ -30,13 +30,14 @@ class ProxyNode(Node):
 
 
 class Balancer(Process):
-    """nginx, which sends each request to the next node."""
+    """nginx, which sends each request to the next node. `locations` are further blocks of its server."""
 
     # nginx logs its system after it has opened the listener.
     ready_text = "OS: Linux"
 
-    def __init__(self, folder, nodes):
+    def __init__(self, folder, nodes, locations=""):
         super().__init__(folder)
+        self.locations = locations
         self.nodes = nodes
         self.address = f"127.0.0.1:{free_ports(1)[0]}"
 
@@ -56,6 +57,7 @@ class Balancer(Process):
                 server {{
                     listen {self.address};
                     location / {{ proxy_pass http://nodes; proxy_set_header Host $http_host; }}
+                    {self.locations}
                 }}
             }}
         """)

@@ -1,70 +1,81 @@
 """The description of the routes is valid OpenAPI, and real requests and responses of each route follow it."""
 
+import importlib
 import json
+import subprocess
+import sys
 
+import pytest
 import requests
-from harness import REPOSITORY, await_state
+from harness import await_state
 from jsonschema import Draft202012Validator
 from openapi_spec_validator import OpenAPIV31SpecValidator
-from proxy_cluster import TIMEOUT_S
+from proxy_cluster import TIMEOUT_S, Record
 
-DESCRIPTION = json.loads((REPOSITORY / "crates/rest/openapi.json").read_text())
-OPERATIONS = {
-    operation["operationId"]: (method, path, operation)
-    for path, item in DESCRIPTION["paths"].items()
-    for method, operation in item.items()
-    if method != "parameters"
-}
 JSON = "application/json"
 AVRO = "application/vnd.kafka.avro.v2+json"
 BINARY = "application/vnd.kafka.binary.v2+json"
 HEADERS = [{"key": "source", "value": "d2Vi"}]
 
 
-def resolved(part):
-    if "$ref" not in part:
-        return part
-    *_, kind, name = part["$ref"].split("/")
-    return DESCRIPTION["components"][kind][name]
+class Description:
+    def __init__(self, document):
+        self.document = document
+        self.operations = {
+            operation["operationId"]: (method, path, operation)
+            for path, item in document["paths"].items()
+            for method, operation in item.items()
+        }
+
+    def resolved(self, schema):
+        if "$ref" not in schema:
+            return schema
+        return self.document["components"]["schemas"][schema["$ref"].split("/")[-1]]
+
+    def fields(self, schema):
+        schema = self.resolved(schema)
+        fields = dict(schema.get("properties", {}))
+        for part in [*schema.get("allOf", []), *schema.get("anyOf", []), *schema.get("oneOf", [])]:
+            fields |= self.fields(part)
+        return fields
+
+    def check(self, value, schema):
+        Draft202012Validator({**schema, "components": self.document["components"]}).validate(value)
+        self.check_fields(value, schema)
+
+    def check_fields(self, value, schema):
+        """Responses allow further fields, so that later versions can add some. Today's must be described."""
+        schema = self.resolved(schema)
+        fields = self.fields(schema)
+        if isinstance(value, list) and "items" in schema:
+            for item in value:
+                self.check_fields(item, schema["items"])
+        elif isinstance(value, dict) and fields:
+            assert value.keys() <= fields.keys()
+            for name, field in value.items():
+                self.check_fields(field, fields[name])
 
 
-def field_names(schema):
-    schema = resolved(schema)
-    parts = [*schema.get("allOf", []), *schema.get("anyOf", [])]
-    return set(schema.get("properties", [])).union(*map(field_names, parts))
-
-
-def check(value, schema):
-    Draft202012Validator({**schema, "components": DESCRIPTION["components"]}).validate(value)
-    check_fields(value, schema)
-
-
-def check_fields(value, schema):
-    """Responses allow further fields, so that later versions can add some. Those of this version must be described."""
-    schema = resolved(schema)
-    if isinstance(value, list) and "items" in schema:
-        for item in value:
-            check_fields(item, schema["items"])
-    elif isinstance(value, dict) and field_names(schema):
-        assert set(value) <= field_names(schema)
-        for name in value.keys() & schema.get("properties", {}).keys():
-            check_fields(value[name], schema["properties"][name])
+@pytest.fixture(scope="module")
+def description(cluster):
+    return Description(requests.get(f"{cluster.url}/openapi.json", timeout=TIMEOUT_S).json())
 
 
 class Api:
     """A client that knows only the description. `names` has the parameters of the paths."""
 
-    def __init__(self, url, **names):
+    def __init__(self, description, url, **names):
+        self.description = description
         self.url = url
         self.names = names
         self.succeeded = set()
 
     def send(self, name, body=None, media_type=JSON, accept="*/*", **parameters):
-        method, path, operation = OPERATIONS[name]
+        method, path, operation = self.description.operations[name]
         query = {key: value for key, value in parameters.items() if f"{{{key}}}" not in path}
-        assert set(query) <= {resolved(parameter)["name"] for parameter in operation.get("parameters", [])}
+        assert set(query) <= {parameter["name"] for parameter in operation.get("parameters", [])}
         if body is not None:
-            check(body, resolved(operation["requestBody"])["content"][media_type]["schema"])
+            self.description.check(body, operation["requestBody"]["content"][media_type]["schema"])
 
         url = self.url + path.format(**self.names | parameters)
         headers = {"Content-Type": media_type, "Accept": accept}
@@ -77,8 +88,8 @@ class Api:
         if response.ok:
             self.succeeded.add(name)
 
-        responses = OPERATIONS[name][2]["responses"]
-        described = resolved(responses[str(status) if response.ok else "default"])
+        responses = self.description.operations[name][2]["responses"]
+        described = responses[str(status) if response.ok else "default"]
         if "content" not in described:
             assert response.content == b""
             return None
@@ -87,7 +98,7 @@ class Api:
         schema = described["content"][media_type]["schema"]
         if media_type == "text/event-stream":
             return response
-        check(response.json(), schema)
+        self.description.check(response.json(), schema)
         return response.json()
 
     def read(self, name, **options):
@@ -95,16 +106,37 @@ class Api:
         return await_state(f"records of {name}", lambda: self.call(name, **options), TIMEOUT_S)
 
 
-def test_the_description_is_valid():
-    assert [error.message for error in OpenAPIV31SpecValidator(DESCRIPTION).iter_errors()] == []
+def test_the_description_is_valid(description):
+    assert [error.message for error in OpenAPIV31SpecValidator(description.document).iter_errors()] == []
 
 
-def test_the_nodes_serve_the_description(cluster):
-    assert Api(cluster.url).call("getOpenApi") == DESCRIPTION
+def test_a_generated_client_writes_json_and_finishes_a_job(cluster, description, tmp_path, monkeypatch):
+    (tmp_path / "openapi.json").write_text(json.dumps(description.document))
+    (tmp_path / "config.json").write_text('{"post_hooks": []}')
+    options = "--path openapi.json --config config.json --output-path generated --meta none --fail-on-warning"
+    command = [sys.executable, "-m", "openapi_python_client", "generate", *options.split()]
+    subprocess.run(command, cwd=tmp_path, check=True)
+
+    monkeypatch.syspath_prepend(tmp_path)
+    client = importlib.import_module("generated").Client(cluster.url, timeout=TIMEOUT_S)
+    models = importlib.import_module("generated.models")
+
+    def call(operation, *arguments, **options):
+        return importlib.import_module(f"generated.api.{operation}").sync_detailed(*arguments, client=client, **options)
+
+    body = models.Write(records=[models.NewRecord(key="ann", value={"id": 1})])
+    assert call("records.write_to_topic", "generated", body=body).parsed.offsets[0].offset == 0
+    assert cluster.records("generated") == [Record(0, 0, {"id": 1})]
+
+    (job,) = call("queues.receive", "workers", "generated", timeout=30_000).parsed
+    assert (job.key, job.value) == ("ann", {"id": 1})
+    assert call("queues.accept", "workers", body=models.Receipts([job.receipt])).status_code == 204
+    depth = call("queues.get_queue_depth", "workers", "generated").parsed
+    assert (depth.waiting, depth.in_flight) == (0, 0)
 
 
-def test_each_route_follows_the_description(cluster):
-    api = Api(cluster.url, topic="orders", partition=0, group="billing", name="a")
+def test_each_route_follows_the_description(cluster, description):
+    api = Api(description, cluster.url, topic="orders", partition=0, group="billing", name="a")
     api.names["cluster"] = api.call("listClusters")["data"][0]["cluster_id"]
 
     create_topic(api, cluster)
@@ -112,7 +144,7 @@ def test_each_route_follows_the_description(cluster):
         use(api)
     api.call("deleteTopic", status=204)
 
-    assert api.succeeded == set(OPERATIONS)
+    assert api.succeeded == set(description.operations)
 
 
 def create_topic(api, cluster):
@@ -123,7 +155,7 @@ def create_topic(api, cluster):
 
     # Each node learns of a topic by itself.
     for node in cluster.nodes:
-        direct = Api(f"http://{node.address_of('proxy')}", **api.names)
+        direct = Api(api.description, f"http://{node.address_of('proxy')}", **api.names)
         await_state("the topic at each node", lambda direct=direct: direct.send("getPartitionOffsets").ok, TIMEOUT_S)
 
     api.call("describeTopic")
@@ -160,7 +192,7 @@ def use_reads(api):
         data = (json.loads(line.removeprefix(b"data:")) for line in stream.iter_lines(1) if line.startswith(b"data:"))
         assert next(data) == {"topic": "orders"}
         for _ in range(5):
-            check(next(data), {"$ref": "#/components/schemas/Record"})
+            api.description.check(next(data), {"$ref": "#/components/schemas/Record"})
     api.call("streamEvents", status=404, topic="missing")
 
 
@@ -170,8 +202,11 @@ def use_queue(api):
         jobs += api.read("receive", group="packers", max_records=5, details="true", timeout=100)
     assert sum("error" in job for job in jobs) == 2
 
-    for action, job in zip(["renew", "accept", "release", "reject"], jobs):
-        api.call(action, {"receipts": [job["receipt"]]}, 204, group="packers")
+    assert api.call("getQueueDepth", group="packers")["in_flight"] == 5
+
+    actions = {"renew": {}, "accept": {}, "release": {"delay_ms": 5, "reason": "busy"}, "reject": {"reason": "bad"}}
+    for (action, fields), job in zip(actions.items(), jobs):
+        api.call(action, {"receipts": [job["receipt"]], **fields}, 204, group="packers")
 
     used = [jobs[1]["receipt"]]
     assert api.call("accept", {"receipts": used}, 409, group="packers")["stale"] == used

@@ -186,12 +186,10 @@ def test_each_job_is_accepted_or_a_dead_letter(cluster, load, stored):
     await_none("jobs have not ended", open_jobs)
 
     hopeless = {id for id in ids_of(stored) if id % 10 == 0 or id % 100 == 1}
-    assert hopeless - dead_letters() == set()
     assert dead_letters() & set(accepted("confirmed")) == set()
     assert [id for id, count in Counter(accepted("confirmed")).items() if count > 1] == []
 
-    # Restarts can use up the attempts of a job, but a queue that gives up many of them is broken.
-    assert len(dead_letters() - hopeless) < len(stored) / 20
+    assert dead_letters() == hopeless
     assert any(id % 10 == 2 for id in accepted("confirmed"))
 
 

@@ -1,16 +1,20 @@
 //! The bodies of requests, with limits of size and time, and those of responses.
 
-use std::{future::poll_fn, pin::Pin, time::Duration};
+use std::{future::poll_fn, pin::Pin, sync::Arc, time::Duration};
 
 use axum::{
-    body::{Body, HttpBody},
+    body::{Body, BodyDataStream, HttpBody},
+    extract::Request,
     http::{
         HeaderMap,
         header::{CONTENT_ENCODING, CONTENT_TYPE},
     },
+    middleware::Next,
     response::{IntoResponse, Response},
 };
 use bytes::Bytes;
+use futures_util::stream::{self, StreamExt as _};
+use parking_lot::Mutex;
 use serde::{Deserialize, Serialize, de::DeserializeOwned};
 use tokio::time::timeout;
 
@@ -20,41 +24,70 @@ use crate::{
     memory::Reservation,
 };
 
+/// The media type of version 2 without records.
+pub(crate) const V2: &str = "application/vnd.kafka.v2+json";
 /// Limit of a body, of one object in a stream, and of a response with several records.
 pub(crate) const BYTES_MAX: usize = 8 << 20;
+/// Limit of a body with a list of receipts, topics or partitions.
+pub(crate) const LIST_BYTES_MAX: usize = 512 << 10;
+/// Limit of a body with the settings of an instance or a topic.
+pub(crate) const SETTINGS_BYTES_MAX: usize = 128 << 10;
 /// The time for a whole body, and for the next part of a stream.
 pub(crate) const TIMEOUT: Duration = Duration::from_secs(30);
-/// The time for which the rest of a refused body is discarded. Most clients read no response before they have sent all.
+/// The time for which the rest of a refused body is discarded.
 const DISCARD_TIMEOUT: Duration = Duration::from_secs(2);
 /// A body, its records and their batch are in memory at the same time.
 pub(crate) const COPIES: usize = 3;
 
 /// Reads a whole body. Its memory is reserved as it arrives, so that a declared length costs nothing.
-pub(crate) async fn read(mut body: Body, reservation: &mut Reservation) -> Result<Vec<u8>> {
+pub(crate) async fn read(
+    mut body: Body,
+    bytes_max: usize,
+    reservation: &mut Reservation,
+) -> Result<Vec<u8>> {
     let receive = async {
         let mut bytes = Vec::new();
         while let Some(part) = next_part(&mut body).await? {
-            check_length(bytes.len() + part.len())?;
+            check_length(bytes.len() + part.len(), bytes_max)?;
             reservation.grow(part.len() * COPIES)?;
             bytes.extend_from_slice(&part);
         }
         Ok(bytes)
     };
-
-    let result = timeout(TIMEOUT, receive).await.map_err(|_| timed_out())?;
-    if result.is_err() {
-        let _ = timeout(DISCARD_TIMEOUT, async {
-            while let Ok(Some(_)) = next_part(&mut body).await {}
-        })
-        .await;
-    }
-    result
+    timeout(TIMEOUT, receive).await.map_err(|_| timed_out())?
 }
 
 /// Reads a JSON object without records, whatever its media type is. An empty body counts as `{}`.
-pub(crate) async fn read_object<T: DeserializeOwned>(proxy: &Proxy, body: Body) -> Result<T> {
-    let bytes = read(body, &mut proxy.memory.reservation()).await?;
+pub(crate) async fn read_object<T: DeserializeOwned>(
+    proxy: &Proxy,
+    body: Body,
+    bytes_max: usize,
+) -> Result<T> {
+    let bytes = read(body, bytes_max, &mut proxy.memory.reservation()).await?;
     parse(if bytes.trim_ascii().is_empty() { b"{}" } else { &bytes })
+}
+
+/// Discards the rest of the body of a refused request. Most clients read no response before they have sent all.
+pub(crate) async fn discard_refused(request: Request, next: Next) -> Response {
+    if request.body().is_end_stream() {
+        return next.run(request).await;
+    }
+
+    // The route reads through a second handle, so that the rest is still here when it has failed.
+    let (head, body) = request.into_parts();
+    let body = Arc::new(Mutex::new(body.into_data_stream()));
+    let parts = |body: Arc<Mutex<BodyDataStream>>| {
+        stream::poll_fn(move |context| body.lock().poll_next_unpin(context))
+    };
+    let request = Request::from_parts(head, Body::from_stream(parts(Arc::clone(&body))));
+
+    let response = next.run(request).await;
+    if !response.status().is_success() {
+        let mut rest = parts(body);
+        let _ =
+            timeout(DISCARD_TIMEOUT, async { while let Some(Ok(_)) = rest.next().await {} }).await;
+    }
+    response
 }
 
 /// `None` at the end of the body.
@@ -77,15 +110,18 @@ pub(crate) fn refuse_compression(headers: &HeaderMap) -> Result<()> {
     Ok(())
 }
 
-pub(crate) fn check_length(length: usize) -> Result<()> {
-    if length > BYTES_MAX {
-        let text = format!(
+pub(crate) fn check_length(length: usize, bytes_max: usize) -> Result<()> {
+    if length <= bytes_max {
+        return Ok(());
+    }
+    let text = match bytes_max {
+        BYTES_MAX => format!(
             "The body is larger than {} MiB; send fewer records at a time.",
             BYTES_MAX >> 20
-        );
-        return Err(ApiError::new(code::TOO_LARGE, text));
-    }
-    Ok(())
+        ),
+        _ => format!("The body is larger than the {} KiB that this route takes.", bytes_max >> 10),
+    };
+    Err(ApiError::new(code::TOO_LARGE, text))
 }
 
 pub(crate) fn timed_out() -> ApiError {
@@ -110,5 +146,5 @@ pub(crate) fn to_json(value: &impl Serialize) -> Vec<u8> {
 
 /// A response of version 2 without records.
 pub(crate) fn v2(value: &impl Serialize) -> Response {
-    ([(CONTENT_TYPE, "application/vnd.kafka.v2+json")], to_json(value)).into_response()
+    ([(CONTENT_TYPE, V2)], to_json(value)).into_response()
 }

@@ -14,6 +14,7 @@ use chronik_admin::{records::select::shortened, schemas};
 use chronik_client::Error;
 use chronik_types::ErrorCode;
 use serde::{Deserialize, Serialize};
+use utoipa::ToSchema;
 
 /// The values of `error_code`. The first three digits are the status.
 #[allow(missing_docs, reason = "the names are the causes")]
@@ -56,11 +57,16 @@ pub mod code {
 const PLAIN_BYTES_MAX: usize = 4096;
 
 /// The body of a failed request.
-#[derive(Clone, Debug, Serialize, Deserialize, thiserror::Error)]
+#[derive(Clone, Debug, Serialize, Deserialize, thiserror::Error, ToSchema)]
 #[error("{message}")]
+#[schema(as = Error)]
 pub struct ApiError {
+    /// Its first three digits are the status.
     pub(crate) error_code: u32,
     pub(crate) message: String,
+    /// For `Retry-After`, if one second is too short.
+    #[serde(skip)]
+    pub(crate) retry_seconds: Option<u32>,
 }
 
 pub(crate) type Result<T, E = ApiError> = std::result::Result<T, E>;
@@ -68,7 +74,7 @@ pub(crate) type Result<T, E = ApiError> = std::result::Result<T, E>;
 impl ApiError {
     /// Takes one of [`code`].
     pub fn new(error_code: u32, message: impl Into<String>) -> Self {
-        Self { error_code, message: message.into() }
+        Self { error_code, message: message.into(), retry_seconds: None }
     }
 
     pub(crate) fn of_status(status: StatusCode, message: impl Into<String>) -> Self {
@@ -171,7 +177,7 @@ impl From<schemas::Error> for ApiError {
 
 impl IntoResponse for ApiError {
     fn into_response(self) -> Response {
-        let retry = self.is_temporary().then_some([(RETRY_AFTER, "1")]);
+        let retry = self.is_temporary().then(|| [(RETRY_AFTER, self.retry_seconds.unwrap_or(1))]);
         (self.status(), retry, axum::Json(self)).into_response()
     }
 }

@@ -22,12 +22,12 @@ use axum::{
     response::{IntoResponse, Response},
 };
 use bytes::Bytes;
-use chronik_admin::rights::Right;
 use chronik_client::{ConsumedRecord, PartitionName, Topic};
 use chronik_security::acl::Operation;
 use chronik_types::Monotonic;
 use serde::{Deserialize, Serialize};
 use serde_json::json;
+use utoipa::ToSchema;
 
 use self::position::{PARTITIONS_MAX, Positions};
 use crate::{
@@ -50,16 +50,44 @@ const FETCH_BYTES: usize = 256 << 10;
 /// The size from which events are sent.
 const CHUNK_BYTES: usize = 16 << 10;
 
-#[derive(Deserialize)]
+#[derive(Deserialize, utoipa::IntoParams)]
+#[into_params(parameter_in = Query)]
 pub(crate) struct Parameters {
-    /// `start`, `end` or `@TIME`.
+    /// `start`, `end` (the default), or `@` with a time in milliseconds.
     from: Option<String>,
     #[serde(default)]
+    #[param(inline)]
     format: Format,
+    /// Adds `timestamp` and `headers` to each record.
     #[serde(default)]
     details: bool,
 }
 
+/// The offset `from` does not exist, and the stream continues at `to`. The numbers are null if the topic was created again.
+#[derive(Serialize, ToSchema)]
+pub(crate) struct Gap<'t> {
+    topic: &'t str,
+    #[schema(required)]
+    partition: Option<i32>,
+    #[schema(required)]
+    from: Option<i64>,
+    #[schema(required)]
+    to: Option<i64>,
+}
+
+/// Streams the committed records of all partitions as server-sent events.
+///
+/// The event `start` has the `topic`, and `message` a Record. `binary` has a Record in Base64 whose value does not have the format.
+///
+/// `gap` has a Gap. `failure` has an Error and ends the stream; with `Accept: text/event-stream`, each temporary error is one.
+#[utoipa::path(
+    get, path = "/topics/{topic}/events", operation_id = "streamEvents",
+    params(
+        Parameters,
+        ("Last-Event-ID" = Option<String>, Header, nullable = false, description = "The stream continues after this event."),
+    ),
+    responses((status = OK, body = String, content_type = MEDIA_TYPE))
+)]
 pub(crate) async fn open(
     State(proxy): State<Arc<Proxy>>,
     session: Result<Session>,
@@ -123,14 +151,14 @@ impl Stream {
     ) -> Result<Self> {
         let place = proxy.sessions.add_reader(&session)?;
         let topic = find_topic(&session, name).await?;
-        session.require(Right::topic(Operation::Read, name)).await?;
+        session.require_on_topic(Operation::Read, name).await?;
 
         let mut output = Vec::from(RETRY);
         let positions =
             match last_id.filter(|id| !id.is_empty()).map(str::parse::<Positions>).transpose()? {
                 Some(last) if last.topic_id == topic.id => last,
                 Some(_) => {
-                    let gap = json!({"topic": name, "partition": null, "from": null, "to": null});
+                    let gap = Gap { topic: name, partition: None, from: None, to: None };
                     output.extend(event("gap", None, &gap));
                     Positions::find(&session.client, &topic, "start").await?
                 }
@@ -147,8 +175,10 @@ impl Stream {
             return Err(ApiError::bad_request("Last-Event-ID has more partitions than the topic."));
         }
 
+        let mut follower = Follower::new(&proxy, &session, BTreeMap::new(), FETCH_BYTES);
+        follower.memory = proxy.memory.for_streams();
         let mut stream = Self {
-            follower: Follower::new(&proxy, &session, BTreeMap::new(), FETCH_BYTES),
+            follower,
             next_check: proxy.now().after(CHECK_INTERVAL),
             topic: Arc::clone(&topic.name),
             fetched: VecDeque::new(),
@@ -226,7 +256,12 @@ impl Stream {
                 Part::Records { records, .. } => self.fetched.extend(records),
                 Part::Gap { partition, from, to } => {
                     self.positions.set(partition.partition, to);
-                    let gap = json!({"topic": &*self.topic, "partition": partition.partition, "from": from, "to": to});
+                    let gap = Gap {
+                        topic: &self.topic,
+                        partition: Some(partition.partition),
+                        from: Some(from),
+                        to: Some(to),
+                    };
                     self.output.extend(event("gap", Some(&self.positions), &gap));
                 }
             }

@@ -17,6 +17,7 @@ use std::{
     time::Duration,
 };
 
+use bytes::Bytes;
 use chronik_client::{ConsumedRecord, Error, FetchedPartition, Found, PartitionName, Topics};
 use chronik_types::{ErrorCode, Monotonic, Uuid};
 use tokio::{
@@ -29,7 +30,7 @@ use crate::{
     arrivals::{Ends, Watched},
     body,
     error::{ApiError, Result, code},
-    memory::Reservation,
+    memory::{Memory, Reservation},
     sessions::Session,
 };
 
@@ -38,6 +39,8 @@ const PAUSE_MIN: Duration = Duration::from_millis(50);
 const PAUSE_MAX: Duration = Duration::from_secs(1);
 /// How long the records of one leader wait for those of the others.
 const ROUND_GRACE: Duration = Duration::from_millis(200);
+/// The limit of a fetch after a lack of memory. It doubles with each fetch whose records fit.
+const SMALL_FETCH_BYTES: usize = 4 << 10;
 
 /// The next record of a partition.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -64,11 +67,15 @@ pub(crate) enum Part {
 pub(crate) struct Follower {
     /// Whether an offset after the end of its partition leads to the first record, and not to that end.
     pub restarts_after_end: bool,
+    /// Where the fetched records are reserved.
+    pub memory: Memory,
     proxy: Arc<Proxy>,
     session: Session,
     cursors: BTreeMap<PartitionName, Cursor>,
     /// Limit of the records that the leaders return together, except for the last batch of each.
     bytes_max: usize,
+    /// That limit at the moment.
+    fetch_bytes: usize,
     leaders: BTreeMap<i32, Leader>,
     tasks: JoinSet<(Watched, Event)>,
     /// When the leaders must be found again.
@@ -93,8 +100,15 @@ enum Phase {
 }
 
 enum Event {
-    Fetched(Result<(Vec<FetchedPartition>, Reservation)>),
+    Fetched(Result<Reserved>),
     Woken,
+}
+
+/// The part of a leader's response that has got memory.
+struct Reserved {
+    partitions: Vec<FetchedPartition>,
+    reservation: Reservation,
+    is_whole: bool,
 }
 
 impl Follower {
@@ -106,10 +120,12 @@ impl Follower {
     ) -> Self {
         Self {
             restarts_after_end: false,
+            memory: proxy.memory.clone(),
             proxy: Arc::clone(proxy),
             session: session.clone(),
             cursors,
             bytes_max,
+            fetch_bytes: bytes_max,
             leaders: BTreeMap::new(),
             tasks: JoinSet::new(),
             locate_at: Some(proxy.now()),
@@ -221,7 +237,7 @@ impl Follower {
 
     fn start_fetches(&mut self) {
         let bytes =
-            i32::try_from(self.bytes_max / self.leaders.len().max(1)).unwrap_or(i32::MAX).max(1);
+            i32::try_from(self.fetch_bytes / self.leaders.len().max(1)).unwrap_or(i32::MAX).max(1);
         for leader in self.leaders.values_mut().filter(|leader| matches!(leader.phase, Phase::Due))
         {
             let watched = leader.watched.clone();
@@ -234,7 +250,7 @@ impl Follower {
 
             let plan = watched.plan(offsets, bytes, Duration::ZERO);
             let client = self.session.client.clone();
-            let reservation = self.proxy.memory.reservation();
+            let reservation = self.memory.reservation();
             leader.phase = Phase::Fetching(self.tasks.spawn(async move {
                 let result = client.fetch(watched.leader, plan).await;
                 (watched, Event::Fetched(reserve(result, reservation)))
@@ -262,7 +278,7 @@ impl Follower {
             return Ok(None);
         }
 
-        let (partitions, reservation) = match event {
+        let Reserved { partitions, reservation, is_whole } = match event {
             Event::Woken => {
                 self.set_phase(watched, Ok(Phase::Due))?;
                 return Ok(None);
@@ -273,6 +289,9 @@ impl Follower {
             }
             Event::Fetched(Ok(fetched)) => fetched,
         };
+
+        let fetch_bytes = if is_whole { self.fetch_bytes * 2 } else { SMALL_FETCH_BYTES };
+        self.fetch_bytes = fetch_bytes.min(self.bytes_max);
 
         let mut parts = Vec::new();
         let phase = self.advance(watched, partitions, &mut parts);
@@ -373,18 +392,52 @@ impl Drop for Leader {
     }
 }
 
+/// Keeps the first records that fit, so that a reader still advances while slow clients of others hold the memory.
 fn reserve(
     result: Result<Vec<FetchedPartition>, Error>,
     mut reservation: Reservation,
-) -> Result<(Vec<FetchedPartition>, Reservation)> {
-    let partitions = result.map_err(of_fetch)?;
-    for partition in &partitions {
-        if let Found::Records { records, .. } = &partition.found {
-            let bytes: usize = records.iter().map(ConsumedRecord::memory_bytes).sum();
-            reservation.grow(bytes * body::COPIES)?;
+) -> Result<Reserved> {
+    let mut partitions = Vec::new();
+    for mut partition in result.map_err(of_fetch)? {
+        let lack = reserve_records(&mut partition.found, &mut reservation).err();
+        partitions.push(partition);
+        match lack {
+            None => {}
+            Some(error) if reservation.bytes() == 0 => return Err(error),
+            Some(_) => {
+                partitions.iter_mut().for_each(|kept| copy_contents(&mut kept.found));
+                return Ok(Reserved { partitions, reservation, is_whole: false });
+            }
         }
     }
-    Ok((partitions, reservation))
+    Ok(Reserved { partitions, reservation, is_whole: true })
+}
+
+/// After an error, only the records that have got memory are left.
+fn reserve_records(found: &mut Found, reservation: &mut Reservation) -> Result<()> {
+    let Found::Records { records, next_offset, .. } = found else { return Ok(()) };
+    for (index, consumed) in records.iter().enumerate() {
+        if let Err(error) = reservation.grow(consumed.memory_bytes() * body::COPIES) {
+            *next_offset = consumed.offset;
+            records.truncate(index);
+            records.shrink_to_fit();
+            return Err(error);
+        }
+    }
+    Ok(())
+}
+
+/// Keys, values and headers are slices, which would keep the whole response in memory.
+fn copy_contents(found: &mut Found) {
+    let Found::Records { records, .. } = found else { return };
+    let copy = |bytes: &mut Bytes| *bytes = Bytes::copy_from_slice(bytes);
+    for ConsumedRecord { record, .. } in records {
+        record.key.iter_mut().chain(&mut record.value).for_each(copy);
+        for header in &mut record.headers {
+            copy(&mut header.key);
+            header.value.iter_mut().for_each(copy);
+        }
+    }
 }
 
 /// A leader can lack a partition that is new or has moved. The metadata then tells whether its topic exists.

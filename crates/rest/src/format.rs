@@ -1,5 +1,7 @@
 //! The forms of keys and values in JSON, and the media types that select them.
 
+use std::borrow::Cow;
+
 use axum::http::{
     HeaderMap,
     header::{ACCEPT, CONTENT_TYPE},
@@ -12,8 +14,13 @@ use bytes::Bytes;
 use chronik_schema::json::{self, Comments};
 use serde::{Deserialize, Serialize};
 use serde_json::value::RawValue;
+use utoipa::ToSchema;
 
-use crate::error::{ApiError, Result, code};
+use crate::{
+    body,
+    error::{ApiError, Result, code},
+    text::{text_of, well_formed},
+};
 
 /// Like Java's decoder, it needs no padding.
 const BASE64: GeneralPurpose = GeneralPurpose::new(
@@ -23,7 +30,7 @@ const BASE64: GeneralPurpose = GeneralPurpose::new(
 const SUPPORTED: &str = "Use application/json, or application/vnd.kafka.FORMAT.v2+json with json, binary, avro, protobuf or jsonschema.";
 
 /// The form of keys and values.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Deserialize)]
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Deserialize, ToSchema)]
 #[serde(rename_all = "lowercase")]
 pub(crate) enum Format {
     /// A string with Base64.
@@ -40,7 +47,8 @@ pub(crate) enum Format {
 }
 
 impl Format {
-    const ALL: [Self; 5] = [Self::Binary, Self::Json, Self::Avro, Self::Protobuf, Self::JsonSchema];
+    pub const ALL: [Self; 5] =
+        [Self::Json, Self::Binary, Self::Avro, Self::Protobuf, Self::JsonSchema];
 
     /// The format of a body.
     pub fn of_content(headers: &HeaderMap) -> Result<Self> {
@@ -75,7 +83,7 @@ impl Format {
     fn named(media_type: &str) -> Option<Self> {
         match &*essence(media_type).to_ascii_lowercase() {
             "application/json" => Some(Self::Json),
-            "application/vnd.kafka.v2+json" => Some(Self::Binary),
+            body::V2 => Some(Self::Binary),
             other => Self::ALL.into_iter().find(|format| format.media_type() == other),
         }
     }
@@ -107,11 +115,17 @@ impl Format {
         match self {
             Self::Binary => decode_base64(&text_of(value)?),
             Self::Json => {
-                let parsed = json::parse(value.get(), Comments::Rejected)
-                    .map_err(|error| error.to_string())?;
-                Ok(parsed.to_string().into())
+                let text = well_formed(value.get());
+                let parsed =
+                    json::parse(&text, Comments::Rejected).map_err(|error| error.to_string())?;
+                // Unlike a string of another format, JSON can keep half a surrogate pair as its escape.
+                let with_escapes =
+                    matches!(text, Cow::Owned(_)).then(|| json::compact(value.get().as_bytes()));
+                Ok(with_escapes.flatten().unwrap_or_else(|| parsed.to_string()).into())
             }
-            Self::Avro | Self::Protobuf | Self::JsonSchema => Ok(value.get().to_owned().into()),
+            Self::Avro | Self::Protobuf | Self::JsonSchema => {
+                Ok(well_formed(value.get()).into_owned().into())
+            }
         }
     }
 }
@@ -129,21 +143,32 @@ fn essence(media_type: &str) -> &str {
     media_type.split(';').next().unwrap_or_default().trim()
 }
 
-pub(crate) fn text_of(value: &RawValue) -> Result<String, String> {
-    serde_json::from_str(value.get()).map_err(|_| "expected a string".to_owned())
-}
-
 pub(crate) fn decode_base64(text: &str) -> Result<Bytes, String> {
     BASE64.decode(text).map(Bytes::from).map_err(|error| format!("invalid Base64: {error}"))
 }
 
 /// A header of a record. Its value is Base64 in each format.
-#[derive(Serialize, Deserialize)]
+#[derive(Serialize, Deserialize, ToSchema)]
 #[serde(deny_unknown_fields)]
 pub(crate) struct Header {
     #[serde(alias = "name")]
     key: String,
     value: Option<String>,
+}
+
+/// A header of a record in version 3. Its value is Base64.
+#[derive(Deserialize, ToSchema)]
+#[serde(deny_unknown_fields)]
+pub(crate) struct HeaderV3 {
+    #[serde(alias = "key")]
+    name: String,
+    value: Option<String>,
+}
+
+impl From<HeaderV3> for Header {
+    fn from(HeaderV3 { name, value }: HeaderV3) -> Self {
+        Self { key: name, value }
+    }
 }
 
 impl Header {

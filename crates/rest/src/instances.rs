@@ -28,14 +28,12 @@ use std::{
     time::Duration,
 };
 
-use axum::{
-    Router, middleware,
-    routing::{get, post},
-};
+use axum::middleware;
 use chronik_types::Monotonic;
 use parking_lot::Mutex;
 use percent_encoding::utf8_percent_encode;
 use prometheus_client::metrics::gauge::Gauge;
+use utoipa_axum::{router::OpenApiRouter, routes};
 
 use self::instance::Instance;
 use crate::{
@@ -62,24 +60,18 @@ struct InstanceName {
     name: String,
 }
 
-pub(crate) fn routes(proxy: &Arc<Proxy>) -> Router<Arc<Proxy>> {
-    let at = |rest: &str| format!("/consumers/{{group}}/instances/{{name}}{rest}");
-    Router::new()
-        .route(&at(""), get(creation::describe).delete(creation::delete))
-        .route(
-            &at("/subscription"),
-            get(subscription::topics)
-                .post(subscription::subscribe)
-                .delete(subscription::unsubscribe),
-        )
-        .route(&at("/assignments"), get(subscription::partitions).post(subscription::assign))
-        .route(&at("/positions"), post(seeks::to_offsets))
-        .route(&at("/positions/beginning"), post(seeks::to_beginning))
-        .route(&at("/positions/end"), post(seeks::to_end))
-        .route(&at("/records"), get(poll::records))
-        .route(&at("/offsets"), get(commits::stored).post(commits::commit))
+pub(crate) fn routes(proxy: &Arc<Proxy>) -> OpenApiRouter<Arc<Proxy>> {
+    OpenApiRouter::default()
+        .routes(routes!(creation::describe, creation::delete))
+        .routes(routes!(subscription::topics, subscription::subscribe, subscription::unsubscribe))
+        .routes(routes!(subscription::partitions, subscription::assign))
+        .routes(routes!(seeks::to_offsets))
+        .routes(routes!(seeks::to_beginning))
+        .routes(routes!(seeks::to_end))
+        .routes(routes!(poll::records))
+        .routes(routes!(commits::stored, commits::commit))
         .route_layer(middleware::from_fn_with_state(Arc::clone(proxy), owner::route))
-        .route("/consumers/{group}", post(creation::create))
+        .routes(routes!(creation::create))
 }
 
 impl Instances {

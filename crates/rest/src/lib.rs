@@ -2,13 +2,13 @@
 //!
 //! ```text
 //!  request with its caller ─► route ─► the caller's session ─► Kafka's protocol, to any broker
-//!                               └► the node of its consumer instance or receipt (`forward`)
+//!                               └► the node of its consumer instance (`forward`)
 //! ```
 //!
 //! **Invariants**
 //! - Each request to a broker is one of the caller, so rights, quotas and schema validation apply as for Kafka's clients.
 //! - The status 200 of a write means that each of its records is stored, unless `allows_partial_writes` is set.
-//! - Any node answers any request. Only instances and receipts are state of one node, and they end with it.
+//! - Any node answers any request. Only instances are state of one node, and they end with it.
 //! - Bodies, records and responses reserve their memory.
 //!
 //! **Not here:** the listener, logins and web pages of other origins (`server`).
@@ -22,30 +22,28 @@ mod follower;
 mod format;
 mod forward;
 mod instances;
+mod keys;
 mod lasting_client;
 mod list;
 mod memory;
 mod metadata;
 mod metrics;
+mod openapi;
 mod producers;
 mod queues;
 mod read;
 mod schemas;
 mod sessions;
 mod shown;
+mod text;
 mod v3;
 mod write;
 
 use std::{sync::Arc, time::Duration};
 
-use axum::{
-    Router,
-    http::{StatusCode, header::CONTENT_TYPE},
-    middleware,
-    routing::get,
-};
+use axum::{Router, extract::Request, http::StatusCode, middleware};
 use chronik_env::Env;
-use chronik_security::Caller;
+use chronik_security::{Caller, acl::Action};
 use chronik_types::Monotonic;
 use futures_util::future::BoxFuture;
 use percent_encoding::{AsciiSet, NON_ALPHANUMERIC};
@@ -56,15 +54,19 @@ use tokio::{
     task::JoinSet,
     time::interval,
 };
+use utoipa_axum::{router::OpenApiRouter, routes};
 
 pub use self::error::{ApiError, code};
 use self::{
-    arrivals::Arrivals, instances::Instances, memory::Memory, metrics::Metrics, queues::Queues,
+    arrivals::Arrivals,
+    instances::Instances,
+    memory::Memory,
+    metrics::Metrics,
+    producers::{SlowWrites, Throttles},
+    queues::Queues,
     sessions::Sessions,
 };
 
-/// The description of all routes.
-const OPENAPI: &str = include_str!("../openapi.json");
 /// The time between two searches for idle instances and queues.
 const EXPIRY_INTERVAL: Duration = Duration::from_secs(1);
 /// The characters that a name in a path escapes.
@@ -81,6 +83,19 @@ pub trait Cluster: Send + Sync {
         &'c self,
         caller: &'c Caller,
     ) -> BoxFuture<'c, Result<chronik_client::Options, ApiError>>;
+
+    /// Whether the caller has a right. A denial goes to the audit log.
+    ///
+    /// # Errors
+    /// The node does not run.
+    fn authorize<'c>(
+        &'c self,
+        caller: &'c Caller,
+        action: Action<'c>,
+    ) -> BoxFuture<'c, Result<bool, ApiError>>;
+
+    /// Whether all brokers have the APIs of [`chronik_client::jobs`]. Until an upgrade is finished, they may not.
+    fn serves_jobs(&self) -> BoxFuture<'_, bool>;
 
     /// A stream to [`Proxy::run`] on another node; `None` if no proxy runs there.
     ///
@@ -130,12 +145,14 @@ pub struct Options {
 /// The state of all routes.
 pub struct Proxy {
     env: Env,
-    cluster: Box<dyn Cluster>,
+    cluster: Arc<dyn Cluster>,
     node_id: i32,
     url: String,
     allows_partial_writes: bool,
     memory: Memory,
     sessions: Sessions,
+    slow_writes: SlowWrites,
+    throttles: Throttles,
     arrivals: Arrivals,
     instances: Instances,
     queues: Queues,
@@ -148,7 +165,7 @@ impl Proxy {
     #[must_use]
     pub fn new(
         env: Env,
-        cluster: Box<dyn Cluster>,
+        cluster: Arc<dyn Cluster>,
         options: &Options,
         registry: &mut Registry,
     ) -> Arc<Self> {
@@ -164,6 +181,8 @@ impl Proxy {
             allows_partial_writes: options.allows_partial_writes,
             memory: Memory::new(options.memory_bytes, metrics.memory_used.clone()),
             sessions: Sessions::new(metrics.readers.clone()),
+            slow_writes: SlowWrites::new(options.memory_bytes),
+            throttles: Throttles::default(),
             metrics,
             is_stopping: watch::Sender::new(false),
         })
@@ -171,9 +190,15 @@ impl Proxy {
 
     /// Each request must have the extension [`Caller`].
     pub fn router(self: &Arc<Self>) -> Router {
-        self.routes()
+        let routes = self
+            .routes()
+            .layer(middleware::from_fn(body::discard_refused))
             .layer(middleware::from_fn(delivery::track))
-            .layer(middleware::from_fn_with_state(Arc::clone(self), metrics::count))
+            .layer(middleware::from_fn_with_state(Arc::clone(self), metrics::count));
+        // The layers of a router run after it has chosen the route.
+        Router::new()
+            .fallback_service(routes)
+            .layer(middleware::map_request(without_trailing_slash))
     }
 
     /// The routes for clients and for other nodes.
@@ -185,23 +210,29 @@ impl Proxy {
             ApiError::of_status(StatusCode::METHOD_NOT_ALLOWED, "This address has other methods.")
         };
 
-        Router::new()
-            .route("/", get(metadata::root))
-            .route("/openapi.json", get(async || ([(CONTENT_TYPE, "application/json")], OPENAPI)))
-            .route("/brokers", get(metadata::brokers))
-            .route("/topics", get(metadata::topics))
-            .route("/topics/{topic}", get(metadata::topic).post(write::to_topic))
-            .route("/topics/{topic}/events", get(events::open))
-            .route("/topics/{topic}/partitions", get(metadata::partitions))
-            .route(
-                "/topics/{topic}/partitions/{partition}",
-                get(metadata::partition).post(write::to_partition),
-            )
-            .route("/topics/{topic}/partitions/{partition}/offsets", get(metadata::offsets))
-            .route("/topics/{topic}/partitions/{partition}/records", get(read::records))
-            .merge(v3::routes())
-            .merge(instances::routes(self))
-            .merge(queues::routes())
+        let metadata = OpenApiRouter::default()
+            .routes(routes!(metadata::root))
+            .routes(routes!(openapi::describe))
+            .routes(routes!(metadata::brokers))
+            .routes(routes!(metadata::topics))
+            .routes(routes!(metadata::topic))
+            .routes(routes!(metadata::partitions))
+            .routes(routes!(metadata::partition))
+            .routes(routes!(metadata::offsets));
+        let records = OpenApiRouter::default()
+            .routes(routes!(write::to_topic))
+            .routes(routes!(write::to_partition))
+            .routes(routes!(read::records))
+            .routes(routes!(events::open));
+
+        let groups = [
+            ("records", records),
+            ("queues", queues::routes()),
+            ("consumers", instances::routes(self)),
+            ("metadata", metadata),
+            ("v3", v3::routes()),
+        ];
+        openapi::with_description(groups)
             .fallback(unknown)
             .method_not_allowed_fallback(wrong_method)
             .layer(middleware::from_fn(error::as_json))
@@ -209,7 +240,7 @@ impl Proxy {
     }
 
     /// Serves the streams of other nodes, and ends idle instances and queues. After [`Self::begin_stop`], it returns when all
-    /// of them have left their groups.
+    /// of them have left their groups, and unsent jobs are back at their leaders.
     pub async fn run(self: Arc<Self>, mut other_nodes: mpsc::Receiver<(Caller, DuplexStream)>) {
         let routes = self.routes();
         let mut expiries = interval(EXPIRY_INTERVAL);
@@ -223,7 +254,7 @@ impl Proxy {
                     tasks.spawn(async move { drop(serving.await) });
                 }
                 _ = expiries.tick() => {
-                    for leaving in self.instances.expire(self.now()).into_iter().chain(self.queues.expire(self.now())) {
+                    for leaving in self.instances.expire(self.now()).into_iter().chain(self.queues.before_upgrade.expire(self.now())) {
                         tasks.spawn(leaving);
                     }
                 }
@@ -238,9 +269,12 @@ impl Proxy {
             }
         }
 
-        // From now on, other nodes take this one for a node without instances and receipts.
+        // From now on, other nodes take this one for a node without instances.
         drop(other_nodes);
-        for leaving in self.instances.close_all().into_iter().chain(self.queues.close_all()) {
+        self.queues.no_unsent_jobs().await;
+        for leaving in
+            self.instances.close_all().into_iter().chain(self.queues.before_upgrade.close_all())
+        {
             tasks.spawn(leaving);
         }
         while tasks.join_next().await.is_some() {}
@@ -258,4 +292,16 @@ impl Proxy {
     async fn stopping(&self) {
         drop(self.is_stopping.subscribe().wait_for(|is_stopping| *is_stopping).await);
     }
+}
+
+/// Confluent's proxy accepts one after each address.
+async fn without_trailing_slash(mut request: Request) -> Request {
+    let uri = request.uri();
+    if let Some(path) = uri.path().strip_suffix('/').filter(|path| !path.is_empty()) {
+        let query = uri.query().map(|query| format!("?{query}")).unwrap_or_default();
+        if let Ok(shorter) = format!("{path}{query}").parse() {
+            *request.uri_mut() = shorter;
+        }
+    }
+    request
 }

@@ -16,8 +16,9 @@ pub(crate) const WAIT: Duration = Duration::from_secs(1);
 const WAIT_MAX: Duration = Duration::from_secs(30);
 const RESPONSE_BYTES: usize = 1 << 20;
 
-/// The time that a request names in milliseconds, within its limit.
-pub(crate) fn wait_of(timeout_ms: Option<u64>, default: Duration) -> Duration {
+/// The time that a request names in milliseconds, within its limit. Confluent's clients send -1 for the default.
+pub(crate) fn wait_of(timeout_ms: Option<i64>, default: Duration) -> Duration {
+    let timeout_ms = timeout_ms.and_then(|ms| u64::try_from(ms).ok());
     timeout_ms.map_or(default, Duration::from_millis).min(WAIT_MAX)
 }
 
@@ -34,7 +35,9 @@ pub(crate) struct List {
 }
 
 impl List {
-    pub fn new(proxy: &Proxy, view: View, bytes_max: Option<usize>) -> Self {
+    /// A negative limit means the default.
+    pub fn new(proxy: &Proxy, view: View, bytes_max: Option<i64>) -> Self {
+        let bytes_max = bytes_max.and_then(|bytes| usize::try_from(bytes).ok());
         Self {
             view,
             text: vec![b'['],

@@ -4,8 +4,8 @@ use std::sync::Arc;
 
 use bytes::Bytes;
 use chronik_client::ConsumedRecord;
+use parking_lot::Mutex;
 use prometheus_client::metrics::gauge::Gauge;
-use tokio::sync::{OwnedSemaphorePermit, Semaphore};
 
 use crate::{
     body,
@@ -18,48 +18,88 @@ const UNRESERVED_BYTES: usize = 16 << 10;
 /// `memory.http.bytes`.
 #[derive(Clone)]
 pub(crate) struct Memory {
-    free: Arc<Semaphore>,
+    used: Arc<Mutex<Used>>,
     capacity: usize,
-    used: Gauge,
+    gauge: Gauge,
+    is_for_streams: bool,
+}
+
+#[derive(Default)]
+struct Used {
+    total: usize,
+    by_streams: usize,
 }
 
 /// The memory of one request. It is free again when this is dropped.
 pub(crate) struct Reservation {
     memory: Memory,
+    /// What the request has asked for.
     bytes: usize,
-    permit: Option<OwnedSemaphorePermit>,
+    /// The part of that which is counted.
+    held: usize,
 }
 
 impl Memory {
-    pub fn new(capacity: usize, used: Gauge) -> Self {
-        let capacity = capacity.min(u32::MAX as usize);
-        Self { free: Arc::new(Semaphore::new(capacity)), capacity, used }
+    pub fn new(capacity: usize, gauge: Gauge) -> Self {
+        Self { used: Arc::default(), capacity, gauge, is_for_streams: false }
+    }
+
+    /// The half that all streams share. They keep their memory for as long as their clients are slow.
+    pub fn for_streams(&self) -> Self {
+        Self { is_for_streams: true, ..self.clone() }
     }
 
     pub fn reservation(&self) -> Reservation {
-        Reservation { memory: self.clone(), bytes: 0, permit: None }
+        Reservation { memory: self.clone(), bytes: 0, held: 0 }
+    }
+
+    fn limit(&self) -> usize {
+        if self.is_for_streams { self.capacity / 2 } else { self.capacity }
+    }
+
+    fn acquire(&self, bytes: usize) -> Result<()> {
+        let mut used = self.used.lock();
+        if used.total + bytes > self.capacity {
+            let text = "Other requests use all of memory.http.bytes; try again.";
+            return Err(ApiError::new(code::BUSY, text));
+        }
+        if self.is_for_streams {
+            if used.by_streams + bytes > self.limit() {
+                let text = "Other streams use their half of memory.http.bytes; try again.";
+                return Err(ApiError::new(code::BUSY, text));
+            }
+            used.by_streams += bytes;
+        }
+
+        used.total += bytes;
+        self.gauge.set(used.total as i64);
+        Ok(())
+    }
+
+    fn release(&self, bytes: usize) {
+        let mut used = self.used.lock();
+        if self.is_for_streams {
+            used.by_streams -= bytes;
+        }
+        used.total -= bytes;
+        self.gauge.set(used.total as i64);
     }
 }
 
 impl Reservation {
+    pub fn bytes(&self) -> usize {
+        self.bytes
+    }
+
     /// A request that needs more than all memory gets all of it, so that each record can be read.
     pub fn grow(&mut self, bytes: usize) -> Result<()> {
-        if bytes == 0 {
-            return Ok(());
+        let total = self.bytes.saturating_add(bytes);
+        let wanted = total.saturating_sub(UNRESERVED_BYTES).min(self.memory.limit());
+        if bytes > 0 && wanted > self.held {
+            self.memory.acquire(wanted - self.held)?;
+            self.held = wanted;
         }
-        self.bytes = self.bytes.saturating_add(bytes);
-        let wanted = self.bytes.saturating_sub(UNRESERVED_BYTES).min(self.memory.capacity);
-        let missing = wanted.saturating_sub(self.held());
-        if missing == 0 {
-            return Ok(());
-        }
-
-        let acquired = Arc::clone(&self.memory.free).try_acquire_many_owned(missing as u32);
-        let permit = acquired.map_err(|_| {
-            ApiError::new(code::BUSY, "Other requests use all of memory.http.bytes; try again.")
-        })?;
-        self.memory.used.inc_by(missing as i64);
-        self.hold(permit);
+        self.bytes = total;
         Ok(())
     }
 
@@ -68,37 +108,25 @@ impl Reservation {
         self.grow(text_bytes.saturating_sub(consumed.memory_bytes() * body::COPIES))
     }
 
+    /// Both must be from the same [`Memory`].
     pub fn absorb(&mut self, mut other: Self) {
+        debug_assert_eq!(self.memory.is_for_streams, other.memory.is_for_streams);
         self.bytes = self.bytes.saturating_add(other.bytes);
-        if let Some(permit) = other.permit.take() {
-            self.hold(permit);
-        }
+        self.held += std::mem::take(&mut other.held);
     }
 
     /// The bytes of a response, which keep their part of the reservation until they are sent.
     pub fn attach(mut self, bytes: Vec<u8>) -> Bytes {
-        let surplus = self.held().saturating_sub(bytes.capacity());
-        if let Some(freed) = self.permit.as_mut().and_then(|permit| permit.split(surplus)) {
-            self.memory.used.dec_by(freed.num_permits() as i64);
-        }
+        let surplus = self.held.saturating_sub(bytes.capacity());
+        self.memory.release(surplus);
+        self.held -= surplus;
         Bytes::from_owner(Reserved { bytes, _reservation: self })
-    }
-
-    fn hold(&mut self, permit: OwnedSemaphorePermit) {
-        match &mut self.permit {
-            Some(held) => held.merge(permit),
-            None => self.permit = Some(permit),
-        }
-    }
-
-    fn held(&self) -> usize {
-        self.permit.as_ref().map_or(0, OwnedSemaphorePermit::num_permits)
     }
 }
 
 impl Drop for Reservation {
     fn drop(&mut self) {
-        self.memory.used.dec_by(self.held() as i64);
+        self.memory.release(self.held);
     }
 }
 
@@ -133,5 +161,19 @@ mod tests {
         drop(response);
         assert_eq!(used.get(), 0);
         other.grow(1).unwrap();
+    }
+
+    #[test]
+    fn streams_leave_half_of_the_memory_to_other_requests() {
+        let memory = Memory::new(1 << 20, Gauge::default());
+        let mut stream = memory.for_streams().reservation();
+        stream.grow(5 << 20).unwrap();
+
+        let mut second_stream = memory.for_streams().reservation();
+        assert!(second_stream.grow(UNRESERVED_BYTES + 1).is_err());
+        memory.reservation().grow(512 << 10).unwrap();
+
+        drop(stream);
+        second_stream.grow(512 << 10).unwrap();
     }
 }

@@ -37,12 +37,11 @@ impl Metrics {
         registry.register("http_proxy_records_written", help, metrics.records_written.clone());
         let help = "Records that the HTTP proxy has sent to readers";
         registry.register("http_proxy_records_read", help, metrics.records_read.clone());
-        let help = "Event streams, waiting reads, consumer instances and sessions of queues in the HTTP proxy";
+        let help = "Event streams, waiting reads and consumer instances in the HTTP proxy";
         registry.register("http_proxy_readers", help, metrics.readers.clone());
         let help = "Consumer instances of the HTTP proxy on this node";
         registry.register("http_proxy_consumer_instances", help, metrics.instances.clone());
-        let help =
-            "Requests that the HTTP proxy has sent to the node of a consumer instance or a receipt";
+        let help = "Requests that the HTTP proxy has sent to the node of a consumer instance";
         registry.register("http_proxy_forwarded_requests", help, metrics.forwarded.clone());
         let help = "The part of memory.http.bytes that is reserved";
         registry.register_with_unit(

@@ -1,51 +1,97 @@
 //! The idempotent producers of a caller. A request has one for itself, so no record of another request can fail its batch.
+//!
+//! ```text
+//!  write ─► end of its user's throttle ─► turn ─► sends ─► after a second: gives up the turn, and counts as slow
+//! ```
 
-use std::time::Duration;
+mod slow;
+mod throttles;
+
+use std::{collections::BTreeSet, pin::pin, time::Duration};
 
 use chronik_client::{
     Appended, Client, Error, PartitionName, Producer, ProducerOptions, Record, Rejection,
 };
+use chronik_security::Principal;
 use chronik_types::ErrorCode;
 use parking_lot::Mutex;
-use tokio::{sync::Semaphore, time::timeout};
+use tokio::{
+    sync::{OwnedMutexGuard, Semaphore, SemaphorePermit},
+    time::timeout,
+};
 
-use crate::error::{ApiError, Result, code};
+pub(crate) use self::{slow::SlowWrites, throttles::Throttles};
+use crate::{
+    Proxy,
+    error::{ApiError, Result, code},
+    memory::Reservation,
+};
 
-/// Limit of the writes of one caller that are in flight. It also bounds the producer IDs that brokers remember.
+/// Limit of the writes of one caller that have a turn, and of its idle producers, whose IDs the brokers remember.
 const PRODUCERS_MAX: usize = 32;
-/// The time for a free producer.
+/// The time for a turn. With the time for the acknowledgements, a client gets its answer within 30 s.
 const TURN_TIMEOUT: Duration = Duration::from_secs(5);
-/// The time for the acknowledgements. With the wait for a producer, a client gets its answer within 30 s.
+/// The time after which a write is slow.
+const SLOW_AFTER: Duration = Duration::from_secs(1);
+/// The time for the acknowledgements.
 const WRITE_TIMEOUT: Duration = Duration::from_secs(24);
 /// The time after which a producer begins no further attempt.
 const DELIVERY_TIMEOUT: Duration = Duration::from_secs(20);
 
+/// A record with its partition.
+pub(crate) type Placed = (PartitionName, Record);
+
 /// The result of one record.
 pub(crate) type Outcome = Result<Appended, Rejection>;
 
+/// The results of the records of a write so far.
+type Outcomes = Mutex<Vec<Option<Outcome>>>;
+
 pub(crate) struct Producers {
     client: Client,
+    user: Principal,
     /// The tag of a record is its index in the request.
     idle: Mutex<Vec<Producer<usize>>>,
     turns: Semaphore,
 }
 
+/// Other writes wait until it is dropped.
+struct Turn<'p> {
+    _of_caller: SemaphorePermit<'p>,
+    _after_throttle: Option<OwnedMutexGuard<()>>,
+}
+
 impl Producers {
-    pub fn new(client: Client) -> Self {
-        Self { client, idle: Mutex::default(), turns: Semaphore::new(PRODUCERS_MAX) }
+    pub fn new(client: Client, user: Principal) -> Self {
+        Self { client, user, idle: Mutex::default(), turns: Semaphore::new(PRODUCERS_MAX) }
     }
 
     /// The outcome of each record. An error means that none was sent.
-    pub async fn write(&self, records: &[(PartitionName, Record)]) -> Result<Vec<Outcome>> {
-        let Ok(Ok(_turn)) = timeout(TURN_TIMEOUT, self.turns.acquire()).await else {
-            let text = format!(
-                "{PRODUCERS_MAX} other writes of this user and address are waiting; no record was stored."
-            );
-            return Err(ApiError::new(code::BUSY, text));
+    pub async fn write(
+        &self,
+        proxy: &Proxy,
+        records: &[Placed],
+        memory: &Reservation,
+    ) -> Result<Vec<Outcome>> {
+        proxy.slow_writes.admit(&self.user, records)?;
+        let turn = self.turn(proxy, memory).await?;
+        // The writes before this one can have become slow.
+        proxy.slow_writes.admit(&self.user, records)?;
+
+        let outcomes = Mutex::new(vec![None; records.len()]);
+        let mut sending = pin!(timeout(WRITE_TIMEOUT, self.send_all(proxy, records, &outcomes)));
+        let sent = match timeout(SLOW_AFTER, &mut sending).await {
+            Ok(sent) => sent,
+            Err(_) => {
+                let waiting = unanswered(records, &outcomes);
+                let _slow = proxy.slow_writes.add(&self.user, memory.bytes(), waiting);
+                drop(turn);
+                sending.await
+            }
         };
 
-        let mut outcomes = vec![None; records.len()];
-        if let Ok(Err(error)) = timeout(WRITE_TIMEOUT, self.send_all(records, &mut outcomes)).await
+        let outcomes = std::mem::take(&mut *outcomes.lock());
+        if let Ok(Err(error)) = sent
             && outcomes.iter().all(Option::is_none)
         {
             return Err(error);
@@ -54,14 +100,32 @@ impl Producers {
         Ok(outcomes.into_iter().map(|outcome| outcome.unwrap_or_else(unknown)).collect())
     }
 
-    async fn send_all(
-        &self,
-        records: &[(PartitionName, Record)],
-        outcomes: &mut [Option<Outcome>],
-    ) -> Result<()> {
+    async fn turn(&self, proxy: &Proxy, memory: &Reservation) -> Result<Turn<'_>> {
+        let deadline = proxy.now().after(TURN_TIMEOUT);
+        let mut after_throttle = None;
+        loop {
+            let acquired = timeout(deadline.since(proxy.now()), self.turns.acquire()).await;
+            let Ok(Ok(of_caller)) = acquired else { return Err(too_many_writes()) };
+
+            // The throttle can have begun during the wait for the turn.
+            let throttle = proxy.throttles.of_user(&self.user, proxy.now());
+            let Some(throttle) = throttle.filter(|_| after_throttle.is_none()) else {
+                return Ok(Turn { _of_caller: of_caller, _after_throttle: after_throttle });
+            };
+            drop(of_caller);
+
+            if proxy.slow_writes.is_full() {
+                return Err(throttle.refusal(proxy.now()));
+            }
+            let _slow = proxy.slow_writes.add(&self.user, memory.bytes(), BTreeSet::new());
+            after_throttle = Some(throttle.pass(proxy, deadline).await?);
+        }
+    }
+
+    async fn send_all(&self, proxy: &Proxy, records: &[Placed], outcomes: &Outcomes) -> Result<()> {
         let reused = self.idle.lock().pop();
         if let Some(producer) = reused {
-            self.send_missing(producer, records, outcomes).await;
+            self.send_missing(proxy, producer, records, outcomes).await;
 
             // A topic that was created again does not know the sequences of that producer, and has stored nothing.
             let is_forgotten = |outcome: &mut Outcome| {
@@ -71,10 +135,10 @@ impl Producers {
                     Some(ErrorCode::OutOfOrderSequenceNumber | ErrorCode::UnknownProducerId)
                 )
             };
-            outcomes.iter_mut().for_each(|outcome| drop(outcome.take_if(is_forgotten)));
+            outcomes.lock().iter_mut().for_each(|outcome| drop(outcome.take_if(is_forgotten)));
         }
 
-        if outcomes.iter().any(Option::is_none) {
+        if outcomes.lock().iter().any(Option::is_none) {
             // A request that waits for one partition delays the later ones on its connection.
             let options = ProducerOptions {
                 delivery_timeout: DELIVERY_TIMEOUT,
@@ -83,7 +147,7 @@ impl Producers {
             let producer = Producer::new(&self.client.with_own_connections(), options)
                 .await
                 .map_err(without_id)?;
-            self.send_missing(producer, records, outcomes).await;
+            self.send_missing(proxy, producer, records, outcomes).await;
         }
         Ok(())
     }
@@ -91,12 +155,13 @@ impl Producers {
     /// Sends the records without an outcome. After a failure, the producer would refuse that partition for good.
     async fn send_missing(
         &self,
+        proxy: &Proxy,
         mut producer: Producer<usize>,
-        records: &[(PartitionName, Record)],
-        outcomes: &mut [Option<Outcome>],
+        records: &[Placed],
+        outcomes: &Outcomes,
     ) {
         for (index, ((partition, record), outcome)) in
-            records.iter().zip(outcomes.iter_mut()).enumerate()
+            records.iter().zip(outcomes.lock().iter_mut()).enumerate()
         {
             if outcome.is_none() && producer.append(partition, record, index).is_err() {
                 *outcome = Some(Err(ErrorCode::MessageTooLarge.into()));
@@ -106,6 +171,13 @@ impl Producers {
         let mut is_usable = true;
         while let Some(acknowledgement) = producer.next().await {
             is_usable &= acknowledgement.result.is_ok();
+            if let Ok(Appended { throttle, .. }) = acknowledgement.result
+                && !throttle.is_zero()
+            {
+                proxy.throttles.extend(&self.user, proxy.now(), throttle);
+            }
+
+            let mut outcomes = outcomes.lock();
             for (position, index) in (0..).zip(acknowledgement.tags) {
                 let of_record = |batch: Appended| Appended {
                     offset: batch.offset.map(|first| first + position),
@@ -116,10 +188,26 @@ impl Producers {
                 }
             }
         }
-        if is_usable {
-            self.idle.lock().push(producer);
+
+        let mut idle = self.idle.lock();
+        if is_usable && idle.len() < PRODUCERS_MAX {
+            idle.push(producer);
         }
     }
+}
+
+/// The partitions of the records without an outcome.
+fn unanswered<'r>(records: &'r [Placed], outcomes: &Outcomes) -> BTreeSet<&'r PartitionName> {
+    let outcomes = outcomes.lock();
+    let waiting = records.iter().zip(outcomes.iter()).filter(|(_, outcome)| outcome.is_none());
+    waiting.map(|((partition, _), _)| partition).collect()
+}
+
+fn too_many_writes() -> ApiError {
+    let text = format!(
+        "{PRODUCERS_MAX} other writes of this user and address are waiting; no record was stored."
+    );
+    ApiError::new(code::BUSY, text)
 }
 
 /// The error for a producer that gets no ID. Brokers give one to each user who may write any topic.

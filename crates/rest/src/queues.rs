@@ -1,178 +1,57 @@
-//! Queues: share groups with a receipt for each delivery.
+//! Queues: share groups with a receipt for each delivery. The partition leaders have the locks.
 //!
 //! ```text
-//!  receive ─► Queue: one member for a user, a group and a topic
-//!               └► LeaderSession: one for each caller and leader; it holds the locks ◄─ accept, release, reject, renew
+//!  receive ─► opening: once for a group and topic ─► one leader after the other ─► jobs with receipts
+//!                                                       ▲ connections: waits until a leader has some
+//!  accept, release, reject, renew ─► the leader that the receipt names
 //! ```
 //!
 //! **Invariants**
 //! - Records are locked only for a request that waits for them, because each lock uses up an attempt.
-//! - A request reads all partitions, whatever the group has assigned to this node, so that any node has each job.
+//! - A node keeps nothing that a lock needs. So its stop, or the end of a connection or a token, costs no job.
 //! - A receipt is valid for one delivery, and only for its user.
 
-mod leader_session;
+mod before_upgrade;
+mod connections;
+mod depth;
+mod jobs;
+mod opening;
 mod receipt;
 mod receive;
 mod settle;
+mod unconfirmed;
 
-use std::{
-    collections::HashMap,
-    net::IpAddr,
-    sync::{Arc, Weak},
-};
+use std::sync::Arc;
 
-use axum::{Router, routing::post};
-use chronik_client::ShareMembership;
-use chronik_security::Principal;
-use chronik_types::{Monotonic, Timestamp, Uuid};
-use parking_lot::Mutex;
+use tokio::sync::watch;
+use utoipa_axum::{router::OpenApiRouter, routes};
 
-use self::{leader_session::LeaderSession, settle::Action};
-use crate::{
-    Proxy,
-    delivery::Work,
-    error::{ApiError, Result},
-    lasting_client::LastingClient,
-    sessions::{Session, token_expiry},
-};
+pub(crate) use self::connections::QueueConnections;
+use self::{before_upgrade::ShareSessions, opening::OpenQueues};
+use crate::Proxy;
 
-/// The queues that callers of this node use.
+/// What the queues of all callers share.
 #[derive(Default)]
-pub(crate) struct Queues(Mutex<Open>);
-
-#[derive(Default)]
-struct Open {
-    queues: HashMap<QueueName, Arc<Queue>>,
-    sessions: HashMap<SessionName, Arc<LeaderSession>>,
-    /// The same sessions, as receipts name them.
-    by_id: HashMap<Uuid, Weak<LeaderSession>>,
-}
-
-#[derive(Clone, PartialEq, Eq, Hash)]
-struct QueueName {
-    principal: Principal,
-    group: String,
-    topic: String,
-}
-
-/// The connection of a session has the rights of an address, and ends with a token.
-#[derive(PartialEq, Eq, Hash)]
-struct SessionName {
-    queue: QueueName,
-    address: IpAddr,
-    token_expiry: Option<Timestamp>,
-    topic_id: Uuid,
-    leader: i32,
-}
-
-/// It stays in its group while a request or a session refers to it. All workers of a user share it, because the size of a
-/// group is limited.
-struct Queue {
-    name: QueueName,
-    member: tokio::sync::Mutex<Option<Member>>,
-}
-
-struct Member {
-    client: LastingClient,
-    membership: ShareMembership,
-}
-
-pub(crate) fn routes() -> Router<Arc<Proxy>> {
-    let receiving =
-        Router::new().route("/queues/{group}/topics/{topic}/receive", post(receive::records));
-    Action::ALL.into_iter().fold(receiving, |routes, action| {
-        let handler = move |state, session, group, request| {
-            settle::receipts(action, state, session, group, request)
-        };
-        routes.route(&format!("/queues/{{group}}/{}", action.name()), post(handler))
-    })
+pub(crate) struct Queues {
+    open: OpenQueues,
+    /// Each [`jobs::Unsent`] has a receiver.
+    unsent: watch::Sender<()>,
+    pub before_upgrade: ShareSessions,
 }
 
 impl Queues {
-    fn queue(&self, name: QueueName) -> Arc<Queue> {
-        let new = |name: &QueueName| {
-            Arc::new(Queue { name: name.clone(), member: tokio::sync::Mutex::default() })
-        };
-        Arc::clone(self.0.lock().queues.entry(name).or_insert_with_key(new))
-    }
-
-    fn session(
-        &self,
-        proxy: &Proxy,
-        caller: &Session,
-        queue: &Arc<Queue>,
-        topic_id: Uuid,
-        leader: i32,
-    ) -> Result<Arc<LeaderSession>> {
-        let token_expiry = token_expiry(&caller.caller);
-        let name = SessionName {
-            queue: queue.name.clone(),
-            address: caller.caller.address,
-            token_expiry,
-            topic_id,
-            leader,
-        };
-
-        let mut open = self.0.lock();
-        if let Some(session) = open.sessions.get(&name) {
-            return Ok(Arc::clone(session));
-        }
-        let session = Arc::new(LeaderSession::new(proxy, caller, queue, topic_id, leader)?);
-        open.by_id.insert(session.id, Arc::downgrade(&session));
-        open.sessions.insert(name, Arc::clone(&session));
-        Ok(session)
-    }
-
-    /// `None` also for the session of another user or group.
-    fn session_with_id(
-        &self,
-        id: Uuid,
-        principal: &Principal,
-        group: &str,
-    ) -> Option<Arc<LeaderSession>> {
-        let session = self.0.lock().by_id.get(&id)?.upgrade()?;
-        let name = &session.queue.name;
-        (name.principal.as_str() == principal.as_str() && name.group == group).then_some(session)
-    }
-
-    /// Ends the idle sessions, and returns the work that makes the queues without a session leave their groups.
-    pub fn expire(&self, now: Monotonic) -> Vec<Work> {
-        let mut open = self.0.lock();
-        open.sessions.retain(|_, session| Arc::strong_count(session) > 1 || session.is_needed(now));
-        open.by_id.retain(|_, session| session.strong_count() > 0);
-
-        let unused = open.queues.extract_if(|_, queue| Arc::strong_count(queue) == 1);
-        unused.map(|(_, queue)| queue.leave()).collect()
-    }
-
-    /// The same for all. The end of their connections releases the locked records.
-    pub fn close_all(&self) -> Vec<Work> {
-        let open = std::mem::take(&mut *self.0.lock());
-        open.queues.into_values().map(Queue::leave).collect()
+    /// Completes when each locked job is with its worker, or back at its leader.
+    pub async fn no_unsent_jobs(&self) {
+        self.unsent.closed().await;
     }
 }
 
-impl Queue {
-    /// Joins the group, unless it is a member.
-    async fn join(&self, proxy: &Proxy, session: &Session) -> Result<()> {
-        let mut member = self.member.lock().await;
-        if let Some(member) = member.as_mut().filter(|member| !member.membership.has_ended()) {
-            return member.client.renew(proxy, &session.caller).await;
-        }
-
-        let client = LastingClient::connect(proxy, &session.caller).await?;
-        let joined =
-            ShareMembership::join(&client.client, &self.name.group, &self.name.topic).await;
-        *member = Some(Member { client, membership: joined.map_err(ApiError::of_group)? });
-        Ok(())
-    }
-
-    fn leave(self: Arc<Self>) -> Work {
-        Box::pin(async move {
-            let member = self.member.lock().await.take();
-            if let Some(member) = member {
-                member.membership.leave().await;
-            }
-        })
-    }
+pub(crate) fn routes() -> OpenApiRouter<Arc<Proxy>> {
+    OpenApiRouter::default()
+        .routes(routes!(depth::count))
+        .routes(routes!(receive::records))
+        .routes(routes!(settle::accept))
+        .routes(routes!(settle::release))
+        .routes(routes!(settle::reject))
+        .routes(routes!(settle::renew))
 }

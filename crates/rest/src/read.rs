@@ -17,25 +17,37 @@ use crate::{
     format::Format,
     list::{self, List},
     metadata::find_partition,
+    openapi::RECORDS,
     sessions::Session,
-    shown::View,
+    shown::{ShownRecord, View},
 };
 
 /// The time for which a read outlasts a failure, such as the election of a leader.
 const FAILURE_TIMEOUT: Duration = Duration::from_secs(10);
 const FAILURE_STEP: Duration = Duration::from_millis(100);
 
-#[derive(Deserialize)]
+#[derive(Deserialize, utoipa::IntoParams)]
 #[serde(deny_unknown_fields)]
+#[into_params(parameter_in = Query)]
 pub(crate) struct Parameters {
     offset: i64,
-    /// The time to wait for a record, in milliseconds.
-    timeout: Option<u64>,
-    max_bytes: Option<usize>,
+    /// The milliseconds to wait for a record, up to 30,000. -1 means the default.
+    timeout: Option<i64>,
+    /// Limit of the response: 1 MiB by default, and at most 8 MiB. The first record is returned whatever its size is.
+    max_bytes: Option<i64>,
+    /// Adds `timestamp` and `headers` to each record.
     #[serde(default)]
     details: bool,
 }
 
+/// Reads committed records from an offset.
+///
+/// `Accept` selects the format. The default is JSON. The list is empty after the timeout.
+#[utoipa::path(
+    get, path = "/topics/{topic}/partitions/{partition}/records", operation_id = "readPartition",
+    params(Parameters),
+    responses((status = OK, body = Vec<ShownRecord>, content_type = RECORDS))
+)]
 pub(crate) async fn records(
     State(proxy): State<Arc<Proxy>>,
     session: Session,

@@ -4,21 +4,24 @@
 //!  Choice ─► Writer: converts each text to a payload ─► registers a new schema ─► puts its ID before each payload
 //! ```
 //!
-//! **Invariant:** a new schema is registered only after each record of the request has proved to follow it.
+//! **Invariant:** a new schema is registered only after each record of the request has proved to follow it, and to
+//! fit its topic.
 
 use std::{sync::Arc, time::Duration};
 
 use bytes::Bytes;
-use chronik_admin::schemas::{Part, Version};
+use chronik_admin::schemas::{self, Part, Version};
 use chronik_registry::api::SchemaBody;
 use chronik_schema::{Checks, Format as Language, Notation, Schema, framing::SchemaId};
 use serde::Deserialize;
+use serde_json::value::RawValue;
 
 use crate::{
     Proxy, body,
     error::{ApiError, Result, code},
     memory::Reservation,
     sessions::Session,
+    text::text_of,
     write::Decoded,
 };
 
@@ -27,17 +30,15 @@ const CONVERSION_TIMEOUT: Duration = Duration::from_secs(10);
 
 /// A schema in a request.
 #[derive(Deserialize)]
-#[serde(try_from = "serde_json::Value")]
+#[serde(try_from = "Box<RawValue>")]
 pub(crate) struct SchemaText(pub String);
 
-impl TryFrom<serde_json::Value> for SchemaText {
+impl TryFrom<Box<RawValue>> for SchemaText {
     type Error = &'static str;
 
-    fn try_from(value: serde_json::Value) -> Result<Self, Self::Error> {
-        match value {
-            serde_json::Value::String(text) => Ok(Self(text)),
-            _ => Err("send the text of a schema as a string, with its quotes escaped"),
-        }
+    fn try_from(value: Box<RawValue>) -> Result<Self, Self::Error> {
+        let not_text = |_| "send the text of a schema as a string, with its quotes escaped";
+        text_of(&value).map(Self).map_err(not_text)
     }
 }
 
@@ -145,7 +146,7 @@ impl Writer {
         reservation: &mut Reservation,
     ) -> Result<Converted> {
         let texts: Vec<_> =
-            records.iter().map(|decoded| self.part.of(&decoded.record).cloned()).collect();
+            records.iter().map(|decoded| decoded.text_for_schema(self.part).cloned()).collect();
         let clock = Arc::clone(&proxy.env.clock);
         let deadline = clock.monotonic().after(CONVERSION_TIMEOUT);
         let converted = chronik_env::background(move || {
@@ -199,23 +200,54 @@ impl Converted {
         self.writer.part
     }
 
-    /// Registers a new schema, and replaces the texts of the records.
-    pub async fn apply(self, session: &Session, records: &mut [Decoded]) -> Result<Applied> {
-        let Writer { part, subject, schema, body } = self.writer;
+    /// Replaces the texts of the records. Those of a new schema have their final size, but not yet their ID.
+    pub fn frame(&self, records: &mut [Decoded]) {
+        let id = SchemaId::Id(self.writer.body.id.unwrap_or(0));
+        let language = self.writer.schema.format();
+        for (decoded, payload) in records.iter_mut().zip(&self.payloads) {
+            if let Some(Payload { message, bytes }) = payload {
+                let framed = [&id.to_bytes(language, message)[..], bytes].concat();
+                *self.part().of_mut(&mut decoded.record) = Some(framed.into());
+            }
+        }
+    }
+
+    /// Fails if this schema would stay registered because the registry then refuses the second one.
+    pub async fn check_pair(&self, second: &Self, session: &Session) -> Result<()> {
+        let Writer { subject, body, .. } = &second.writer;
+        if self.writer.body.id.is_some() || body.id.is_some() {
+            return Ok(());
+        }
+
+        // An earlier version can be used again, also if it is incompatible with the latest one.
+        let about = |error: schemas::Error| error.about(format!("subject {subject}"));
+        if session.registry.find(subject, body, false).await.map_err(about)?.is_some() {
+            return Ok(());
+        }
+        let checked = session.registry.check(subject, body, false).await.map_err(about)?;
+        if !checked.is_compatible {
+            let reasons = checked.messages.unwrap_or_default().join("; ");
+            let text = format!("subject {subject}: the schema is incompatible: {reasons}");
+            return Err(ApiError::new(code::UNUSABLE_SCHEMA, text));
+        }
+        Ok(())
+    }
+
+    /// Registers a new schema, and gives its ID to the records, which [`Self::frame`] has had before.
+    pub async fn apply(mut self, session: &Session, records: &mut [Decoded]) -> Result<Applied> {
+        let Writer { subject, body, .. } = &mut self.writer;
         let id = match body.id {
             Some(id) => id,
             None => {
-                let registered = session.registry.register(&subject, &body, false).await;
-                registered.map_err(|error| error.about(format!("subject {subject}")))?
+                let registered = session.registry.register(subject, body, false).await;
+                let id = registered.map_err(|error| error.about(format!("subject {subject}")))?;
+                body.id = Some(id);
+                self.frame(records);
+                id
             }
         };
 
-        let language = schema.format();
-        for (decoded, payload) in records.iter_mut().zip(self.payloads) {
-            *part.of_mut(&mut decoded.record) = payload.map(|Payload { message, bytes }| {
-                [SchemaId::Id(id).to_bytes(language, &message), bytes].concat().into()
-            });
-        }
-        Ok(Applied { language, subject, id, version: body.version })
+        let Writer { subject, schema, body, .. } = self.writer;
+        Ok(Applied { language: schema.format(), subject, id, version: body.version })
     }
 }

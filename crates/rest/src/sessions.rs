@@ -5,29 +5,33 @@ use std::{collections::HashMap, net::IpAddr, sync::Arc, time::Duration};
 use axum::{extract::FromRequestParts, http::request::Parts};
 use chronik_admin::{rights::Right, schemas::Registry};
 use chronik_client::{Client, Rejection, Topic, Topics};
-use chronik_security::{Caller, Credential, Principal};
+use chronik_security::{
+    Caller, Credential, Principal,
+    acl::{Action, Operation, ResourceType},
+};
 use chronik_types::{ErrorCode, Monotonic, Timestamp};
 use parking_lot::Mutex;
 use prometheus_client::metrics::gauge::Gauge;
 
 use crate::{
-    Proxy,
+    Cluster, Proxy,
     error::{ApiError, Result, code},
     forward::OtherNodes,
     producers::Producers,
+    queues::QueueConnections,
 };
 
 /// After this time, a caller gets a new session. That bounds what a client remembers about topics.
 const AGE_MAX: Duration = Duration::from_secs(600);
 const SESSIONS_MAX: usize = 1_000;
-/// Limits of the streams, waiting reads, consumer instances and sessions of queues together.
+/// Limits of the streams, waiting reads and consumer instances together.
 const READERS_MAX: usize = 10_000;
 const READERS_OF_CALLER_MAX: usize = 1_000;
 const TOPIC_NAME_BYTES_MAX: usize = 249;
 const GROUP_NAME_BYTES_MAX: usize = 1_024;
 
 /// A token with less time would end during its request.
-const TOKEN_MS_MIN: i64 = 500;
+pub(crate) const TOKEN_MS_MIN: i64 = 500;
 
 /// A user at an address. Rights can depend on both.
 type CallerKey = (Principal, IpAddr);
@@ -46,10 +50,12 @@ pub(crate) struct Sessions {
 pub(crate) struct Session {
     pub client: Client,
     pub producers: Arc<Producers>,
+    pub queues: Arc<QueueConnections>,
     pub registry: Registry,
     pub other_nodes: Arc<OtherNodes>,
     /// The connections end with its credential.
     pub caller: Caller,
+    cluster: Arc<dyn Cluster>,
     began: Monotonic,
 }
 
@@ -85,13 +91,15 @@ impl Sessions {
 
         let client =
             Client::connect(&proxy.env, proxy.cluster.client_options(caller).await?).await?;
-        let producers = Arc::new(Producers::new(client.clone()));
+        let producers = Arc::new(Producers::new(client.clone(), caller.principal.clone()));
         let session = Session {
             client,
             producers,
+            queues: Arc::default(),
             registry: proxy.cluster.registry(caller),
             other_nodes: Arc::default(),
             caller: caller.clone(),
+            cluster: Arc::clone(&proxy.cluster),
             began: now,
         };
 
@@ -112,7 +120,7 @@ impl Sessions {
         let of_caller = readers.get(&session.key()).copied().unwrap_or(0);
         if of_caller >= READERS_OF_CALLER_MAX || self.reader_count.get() >= READERS_MAX as i64 {
             let text = format!(
-                "A node has at most {READERS_MAX} streams, waiting reads, consumer instances and sessions of queues, \
+                "A node has at most {READERS_MAX} streams, waiting reads and consumer instances, \
                  and {READERS_OF_CALLER_MAX} for each user and address."
             );
             return Err(ApiError::new(code::BUSY, text));
@@ -152,9 +160,22 @@ impl Session {
         (self.caller.principal.clone(), self.caller.address)
     }
 
-    /// Fails if the caller lacks this right.
-    pub async fn require(&self, right: Right<'_>) -> Result<()> {
-        if right.is_refused(&self.client).await? {
+    /// Fails if the caller lacks this right. It needs no request, so a route checks it before it reads a body.
+    pub async fn require_on_topic(&self, operation: Operation, topic: &str) -> Result<()> {
+        check_topic_name(topic)?;
+        let action = Action { operation, resource_type: ResourceType::Topic, resource: topic };
+        self.require(action, Right::topic(operation, topic)).await
+    }
+
+    /// The same for a group.
+    pub async fn require_on_group(&self, operation: Operation, group: &str) -> Result<()> {
+        check_group_name(group)?;
+        let action = Action { operation, resource_type: ResourceType::Group, resource: group };
+        self.require(action, Right::group(operation, group)).await
+    }
+
+    async fn require(&self, action: Action<'_>, right: Right<'_>) -> Result<()> {
+        if !self.cluster.authorize(&self.caller, action).await? {
             return Err(ApiError::new(code::DENIED, format!("This needs {right}.")));
         }
         Ok(())
@@ -191,7 +212,7 @@ pub(crate) fn check_topic_name(name: &str) -> Result<()> {
     Ok(())
 }
 
-pub(crate) fn check_group_name(name: &str) -> Result<()> {
+fn check_group_name(name: &str) -> Result<()> {
     if name.len() > GROUP_NAME_BYTES_MAX {
         return Err(ApiError::bad_request(format!(
             "The name of a group has at most {GROUP_NAME_BYTES_MAX} bytes here."

@@ -8,34 +8,36 @@ use chronik_client::ConsumedRecord;
 use chronik_schema::{Notation, json};
 use serde::Serialize;
 use serde_json::value::{RawValue, to_raw_value};
+use utoipa::ToSchema;
 
 use crate::{
     Proxy,
     error::{ApiError, Result, code},
     format::{Format, Header},
+    keys::ShownKey,
     sessions::Session,
 };
 
 /// One line of JSON.
 type Text = Box<RawValue>;
 
-/// A record for a reader.
-#[derive(Serialize)]
+/// A record. Its key and value are strings with Base64 in the format binary, and any JSON value in the others.
+#[derive(Serialize, ToSchema)]
+#[schema(as = Record)]
 pub(crate) struct ShownRecord<'r> {
     topic: &'r str,
-    key: Option<Text>,
+    #[serde(flatten)]
+    key: ShownKey,
+    #[schema(value_type = Value)]
     value: Option<Text>,
     partition: i32,
     offset: i64,
-    /// Strict parsers refuse fields that Confluent's proxy lacks.
-    #[serde(flatten)]
-    details: Option<Details>,
-}
-
-#[derive(Serialize)]
-struct Details {
-    timestamp: i64,
-    headers: Vec<Header>,
+    /// Only with `details`, because strict parsers refuse fields that Confluent's proxy lacks.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    timestamp: Option<i64>,
+    /// Only with `details`.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    headers: Option<Vec<Header>>,
 }
 
 /// The wishes of one reader, and the schemas of its records.
@@ -56,17 +58,19 @@ impl View {
         let value = self.decode(consumed, Part::Value).await?;
 
         // Keys are often plain text or numbers beside values in another format, and must not stop a reader.
+        let stored_key = consumed.record.key.as_deref().unwrap_or_default();
         let key = match self.decode(consumed, Part::Key).await {
             Err(error) if error.is_temporary() => return Err(error),
-            Err(_) => consumed.record.key.as_deref().and_then(text_or_base64),
-            Ok(key) => key,
+            Err(_) => ShownKey::text_or_base64(stored_key),
+            Ok(Some(key)) => ShownKey::decoded(self.format, stored_key, key),
+            Ok(None) => ShownKey::default(),
         };
         Ok(self.record(consumed, key, value))
     }
 
     /// Each record has this form.
     pub fn show_as_base64<'r>(&self, consumed: &'r ConsumedRecord) -> ShownRecord<'r> {
-        let key = consumed.record.key.as_deref().and_then(base64);
+        let key = consumed.record.key.as_deref().map(ShownKey::base64).unwrap_or_default();
         let value = consumed.record.value.as_deref().and_then(base64);
         self.record(consumed, key, value)
     }
@@ -74,21 +78,18 @@ impl View {
     fn record<'r>(
         &self,
         consumed: &'r ConsumedRecord,
-        key: Option<Text>,
+        key: ShownKey,
         value: Option<Text>,
     ) -> ShownRecord<'r> {
         let ConsumedRecord { partition, offset, record, .. } = consumed;
-        let details = self.has_details.then(|| Details {
-            timestamp: record.timestamp.0,
-            headers: record.headers.iter().map(Header::new).collect(),
-        });
         ShownRecord {
             topic: &partition.topic,
             key,
             value,
             partition: partition.partition,
             offset: *offset,
-            details,
+            timestamp: self.has_details.then_some(record.timestamp.0),
+            headers: self.has_details.then(|| record.headers.iter().map(Header::new).collect()),
         }
     }
 
@@ -157,22 +158,4 @@ fn undecodable(consumed: &ConsumedRecord, cause: impl std::fmt::Display) -> ApiE
 
 fn base64(bytes: &[u8]) -> Option<Text> {
     to_raw_value(&STANDARD.encode(bytes)).ok()
-}
-
-fn text_or_base64(bytes: &[u8]) -> Option<Text> {
-    match str::from_utf8(bytes) {
-        Ok(text) => to_raw_value(text).ok(),
-        Err(_) => base64(bytes),
-    }
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn a_key_of_another_format_is_text_or_base64() {
-        let shown = |bytes: &[u8]| text_or_base64(bytes).unwrap().get().to_owned();
-        assert_eq!([&b"a\nn"[..], b"\xff"].map(shown), [r#""a\nn""#, r#""/w==""#]);
-    }
 }

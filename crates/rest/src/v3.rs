@@ -8,13 +8,12 @@ mod topics;
 use std::sync::Arc;
 
 use axum::{
-    Router,
     extract::Request,
     http::{HeaderMap, Method, header::CONTENT_TYPE},
     middleware,
-    routing::{get, post},
 };
 use chronik_client::Topics;
+use utoipa_axum::{router::OpenApiRouter, routes};
 
 use crate::{
     Proxy, body,
@@ -22,14 +21,13 @@ use crate::{
     sessions::Session,
 };
 
-pub(crate) fn routes() -> Router<Arc<Proxy>> {
-    const TOPIC: &str = "/v3/clusters/{cluster}/topics/{topic}";
-    Router::new()
-        .route("/v3/clusters", get(topics::clusters))
-        .route("/v3/clusters/{cluster}/topics", post(topics::create))
-        .route(TOPIC, get(topics::describe).delete(topics::delete))
-        .route(&format!("{TOPIC}/configs:alter"), post(topics::alter))
-        .route(&format!("{TOPIC}/records"), post(records::write))
+pub(crate) fn routes() -> OpenApiRouter<Arc<Proxy>> {
+    OpenApiRouter::default()
+        .routes(routes!(topics::clusters))
+        .routes(routes!(topics::create))
+        .routes(routes!(topics::describe, topics::delete))
+        .routes(routes!(topics::alter))
+        .routes(routes!(records::write))
         .route_layer(middleware::map_request(refuse_parameters))
 }
 

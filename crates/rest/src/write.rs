@@ -5,26 +5,32 @@ use std::{sync::Arc, time::Duration};
 use axum::{
     body::Body,
     extract::{Path, State},
-    http::{HeaderMap, StatusCode},
+    http::HeaderMap,
     response::{IntoResponse, Response},
 };
+use bytes::Bytes;
 use chronik_admin::{
     extent,
     records::{placement::KeyHash, write::Target},
     schemas::Part,
 };
-use chronik_client::{PartitionName, Record, Topic, Topics};
+use chronik_client::{Record, Topic, Topics};
+use chronik_security::acl::Operation;
 use chronik_types::Timestamp;
 use serde::{Deserialize, Serialize};
 use serde_json::value::RawValue;
+use utoipa::ToSchema;
 
 use crate::{
-    Proxy, TopicLimits, body,
+    Proxy, TopicLimits,
+    body::{self, V2},
     error::{ApiError, Result, code},
     format::{Format, Header},
+    keys::{KeyEncoding, NewKey},
     memory::Reservation,
     metadata::find_partition,
-    producers::Outcome,
+    openapi::RECORDS,
+    producers::{Outcome, Placed},
     schemas::{Choice, Converted, SchemaText, Writer},
     sessions::Session,
 };
@@ -39,24 +45,39 @@ const BATCH_OVERHEAD_BYTES: usize = 68;
 const CREATION_TIMEOUT: Duration = Duration::from_secs(2);
 const CREATION_PAUSE: Duration = Duration::from_millis(20);
 
-#[derive(Deserialize)]
+/// The formats avro, protobuf and jsonschema need the text or the ID of each schema.
+#[derive(Deserialize, ToSchema)]
 #[serde(deny_unknown_fields)]
+#[schema(as = Write)]
 struct Request<'b> {
     #[serde(borrow)]
+    #[schema(value_type = Vec<NewRecord>, min_items = 1, max_items = 50_000)]
     records: Vec<&'b RawValue>,
+    #[schema(value_type = Option<String>)]
     key_schema: Option<SchemaText>,
     key_schema_id: Option<i32>,
+    #[schema(value_type = Option<String>)]
     value_schema: Option<SchemaText>,
     value_schema_id: Option<i32>,
 }
 
-#[derive(Deserialize)]
+/// Keys and values are strings with Base64 in the format binary, and any JSON value in the others.
+#[derive(Deserialize, ToSchema)]
 #[serde(deny_unknown_fields)]
 struct NewRecord<'b> {
     #[serde(borrow)]
+    #[schema(value_type = Option<Value>)]
     key: Option<&'b RawValue>,
+    /// With it, `key` is a string, and neither the format nor the key schema applies.
+    key_encoding: Option<KeyEncoding>,
+    /// The exact text of the key. If `key` is set too, both must be the same JSON value.
+    #[schema(value_type = Option<String>)]
+    key_text: Option<&'b RawValue>,
+    /// Null is a tombstone.
+    #[schema(value_type = Option<Value>)]
     value: Option<&'b RawValue>,
     partition: Option<i32>,
+    /// Milliseconds since 1970.
     timestamp: Option<i64>,
     headers: Option<Vec<Header>>,
 }
@@ -65,31 +86,61 @@ struct NewRecord<'b> {
 pub(crate) struct Decoded {
     pub record: Record,
     pub partition: Option<i32>,
+    /// Whether the key has its final bytes, whatever schema the other keys have.
+    pub has_exact_key: bool,
 }
 
-#[derive(Serialize)]
+impl Decoded {
+    /// The key or value, if a schema must convert it.
+    pub fn text_for_schema(&self, part: Part) -> Option<&Bytes> {
+        part.of(&self.record).filter(|_| part == Part::Value || !self.has_exact_key)
+    }
+}
+
+#[derive(Default, Serialize, ToSchema)]
 struct Written {
-    #[serde(flatten)]
-    failure: Option<ApiError>,
+    /// In the order of the records.
     offsets: Vec<Position>,
-    #[serde(flatten)]
-    schemas: SchemaIds,
-}
-
-#[derive(Default, Serialize)]
-struct SchemaIds {
+    #[schema(required)]
     key_schema_id: Option<i32>,
+    #[schema(required)]
     value_schema_id: Option<i32>,
 }
 
-#[derive(Serialize)]
+/// After a status of 4xx, no record is stored. After 503, some can be stored.
+#[derive(Serialize, ToSchema)]
+struct FailedWrite {
+    #[serde(flatten)]
+    error: ApiError,
+    #[serde(flatten)]
+    written: Written,
+}
+
+#[derive(Serialize, ToSchema)]
+#[schema(as = Outcome)]
 struct Position {
+    #[schema(required)]
     partition: Option<i32>,
+    #[schema(required)]
     offset: Option<i64>,
+    /// 50002 marks a refused record, and 50003 an unknown outcome.
+    #[schema(required)]
     error_code: Option<u32>,
+    #[schema(required)]
     error: Option<String>,
 }
 
+/// Writes records.
+///
+/// A missing topic is created, as for a producer. The media type selects the format.
+#[utoipa::path(
+    post, path = "/topics/{topic}", operation_id = "writeToTopic",
+    request_body(content = Request, content_type = RECORDS),
+    responses(
+        (status = OK, body = Written, content_type = V2),
+        (status = "default", content((ApiError = "application/json"), (FailedWrite = V2))),
+    )
+)]
 pub(crate) async fn to_topic(
     State(proxy): State<Arc<Proxy>>,
     session: Session,
@@ -100,6 +151,17 @@ pub(crate) async fn to_topic(
     write(&proxy, &session, (&topic, None), &headers, body).await
 }
 
+/// Writes records to one partition.
+///
+/// A missing topic is created, as for a producer. The media type selects the format.
+#[utoipa::path(
+    post, path = "/topics/{topic}/partitions/{partition}", operation_id = "writeToPartition",
+    request_body(content = Request, content_type = RECORDS),
+    responses(
+        (status = OK, body = Written, content_type = V2),
+        (status = "default", content((ApiError = "application/json"), (FailedWrite = V2))),
+    )
+)]
 pub(crate) async fn to_partition(
     State(proxy): State<Arc<Proxy>>,
     session: Session,
@@ -117,8 +179,9 @@ async fn write(
     headers: &HeaderMap,
     body: Body,
 ) -> Result<Response> {
+    session.require_on_topic(Operation::Write, topic).await?;
     let mut reservation = proxy.memory.reservation();
-    let bytes = body::read(body, &mut reservation).await?;
+    let bytes = body::read(body, body::BYTES_MAX, &mut reservation).await?;
     body::refuse_compression(headers)?;
     let format = Format::of_content(headers)?;
     let request: Request<'_> = body::parse(&bytes)?;
@@ -133,37 +196,42 @@ async fn write(
         }
     }
 
-    // A request for a topic that its caller cannot use registers no schema.
+    // A request that is refused here registers no schema.
     let mut destination = Destination::open(proxy, session, topic).await?;
-    let mut schemas = SchemaIds::default();
-    for one in converted {
-        let id = match one.part() {
-            Part::Key => &mut schemas.key_schema_id,
-            Part::Value => &mut schemas.value_schema_id,
-        };
-        *id = Some(one.apply(session, &mut decoded).await?.id);
-    }
-
     if proxy.allows_partial_writes {
         destination.limits = None;
     }
-    let mut placed = Vec::with_capacity(decoded.len());
-    for (index, one) in decoded.into_iter().enumerate() {
+    converted.iter().for_each(|one| one.frame(&mut decoded));
+    for (index, one) in decoded.iter_mut().enumerate() {
         if partition.zip(one.partition).is_some_and(|(of_path, own)| of_path != own) {
             return Err(
                 ApiError::bad_request("The partition differs from that in the address").at(index)
             );
         }
-        let chosen = Decoded { partition: partition.or(one.partition), ..one };
-        placed.push(destination.place(chosen).map_err(|error| error.at(index))?);
+        one.partition = partition.or(one.partition);
+        destination.check(one).map_err(|error| error.at(index))?;
+    }
+    if let [key, value] = &converted[..] {
+        key.check_pair(value, session).await?;
     }
 
-    let outcomes = session.producers.write(&placed).await?;
+    let mut written = Written::default();
+    for one in converted {
+        let id = match one.part() {
+            Part::Key => &mut written.key_schema_id,
+            Part::Value => &mut written.value_schema_id,
+        };
+        *id = Some(one.apply(session, &mut decoded).await?.id);
+    }
+    let placed = decoded.into_iter().map(|one| destination.place(one));
+    let placed = placed.collect::<Result<Vec<_>>>()?;
+
+    let outcomes = session.producers.write(proxy, &placed, &reservation).await?;
     proxy
         .metrics
         .records_written
         .inc_by(outcomes.iter().filter(|outcome| outcome.is_ok()).count() as u64);
-    Ok(respond(&placed, &outcomes, schemas, proxy.allows_partial_writes))
+    Ok(respond(&placed, &outcomes, written, proxy.allows_partial_writes))
 }
 
 impl Request<'_> {
@@ -173,7 +241,7 @@ impl Request<'_> {
             Part::Key => (&self.key_schema, self.key_schema_id, code::NO_KEY_SCHEMA),
             Part::Value => (&self.value_schema, self.value_schema_id, code::NO_VALUE_SCHEMA),
         };
-        let is_used = records.iter().any(|decoded| part.of(&decoded.record).is_some());
+        let is_used = records.iter().any(|decoded| decoded.text_for_schema(part).is_some());
         let name = part.name();
 
         match (format.language(), id, text) {
@@ -224,26 +292,24 @@ fn decode_all(
 }
 
 fn decode(text: &RawValue, format: Format, now: Timestamp) -> Result<Decoded> {
-    let NewRecord { key, value, partition, timestamp, headers } =
-        body::parse(text.get().as_bytes())?;
-    let encode = |name: &str, part: Option<&RawValue>| {
-        let encoded = part.map(|json| format.encode(json)).transpose();
-        encoded.map_err(|cause| ApiError::bad_request(format!("Invalid {name}: {cause}")))
-    };
+    let new: NewRecord<'_> = body::parse(text.get().as_bytes())?;
+    let invalid = |name: &str, cause| ApiError::bad_request(format!("Invalid {name}: {cause}"));
+    let key = NewKey { key: new.key, encoding: new.key_encoding, text: new.key_text };
+    let value = new.value.map(|json| format.encode(json)).transpose();
 
     let record = Record {
-        timestamp: timestamp.map_or(now, Timestamp),
-        key: encode("key", key)?,
-        value: encode("value", value)?,
-        headers: decode_headers(headers)?,
+        timestamp: new.timestamp.map_or(now, Timestamp),
+        key: key.encode(format).map_err(|cause| invalid("key", cause))?,
+        value: value.map_err(|cause| invalid("value", cause))?,
+        headers: decode_headers(new.headers.into_iter().flatten())?,
     };
-    Ok(Decoded { record, partition })
+    Ok(Decoded { record, partition: new.partition, has_exact_key: key.is_exact() })
 }
 
 pub(crate) fn decode_headers(
-    headers: Option<Vec<Header>>,
+    headers: impl Iterator<Item = Header>,
 ) -> Result<Vec<chronik_client::RecordHeader>> {
-    let decoded: Result<_, String> = headers.into_iter().flatten().map(Header::decode).collect();
+    let decoded: Result<_, String> = headers.map(Header::decode).collect();
     decoded.map_err(ApiError::bad_request)
 }
 
@@ -278,21 +344,22 @@ impl Destination {
     }
 
     /// Refuses what the broker would refuse, before any other record of the request is stored.
-    pub fn place(
-        &mut self,
-        Decoded { record, partition }: Decoded,
-    ) -> Result<(PartitionName, Record)> {
+    pub fn check(&self, Decoded { record, partition, .. }: &Decoded) -> Result<()> {
         if let Some(index) = partition {
-            find_partition(&self.topic, index)?;
+            find_partition(&self.topic, *index)?;
         }
         if record.timestamp.0 < 0 {
             return Err(ApiError::bad_request("The timestamp is before 1970"));
         }
         if let Some(limits) = self.limits {
             check_timestamp(record.timestamp, self.now, limits)?;
-            check_limits(&record, limits)?;
+            check_limits(record, limits)?;
         }
+        Ok(())
+    }
 
+    /// Chooses the partition of a record whose key has its final bytes.
+    pub fn place(&mut self, Decoded { record, partition, .. }: Decoded) -> Result<Placed> {
         let name = self
             .target
             .partition(&record, partition)
@@ -322,7 +389,7 @@ fn check_limits(record: &Record, limits: TopicLimits) -> Result<()> {
         record.headers.iter().flat_map(|header| [Some(&header.key), header.value.as_ref()]);
     let contents =
         [record.key.as_ref(), record.value.as_ref()].into_iter().chain(headers).flatten();
-    let bytes = BATCH_OVERHEAD_BYTES + contents.map(bytes::Bytes::len).sum::<usize>();
+    let bytes = BATCH_OVERHEAD_BYTES + contents.map(Bytes::len).sum::<usize>();
     if bytes > limits.batch_bytes_max {
         let text = format!(
             "The record needs {bytes} bytes, but max.message.bytes of the topic is {}",
@@ -334,12 +401,12 @@ fn check_limits(record: &Record, limits: TopicLimits) -> Result<()> {
 }
 
 fn respond(
-    placed: &[(PartitionName, Record)],
+    placed: &[Placed],
     outcomes: &[Outcome],
-    schemas: SchemaIds,
+    mut written: Written,
     allows_partial_writes: bool,
 ) -> Response {
-    let position = |((partition, _), outcome): (&(PartitionName, Record), &Outcome)| match outcome {
+    let position = |((partition, _), outcome): (&Placed, &Outcome)| match outcome {
         Ok(appended) => Position {
             partition: Some(partition.partition),
             offset: appended.offset,
@@ -358,17 +425,19 @@ fn respond(
             }
         }
     };
-    let offsets = placed.iter().zip(outcomes).map(position).collect();
+    written.offsets = placed.iter().zip(outcomes).map(position).collect();
 
     // Confluent's proxy reports only missing rights by its status.
     let failure = failure_of(placed, outcomes)
         .filter(|error| !allows_partial_writes || error.error_code == code::DENIED);
-    let status = failure.as_ref().map_or(StatusCode::OK, ApiError::status);
-    (status, body::v2(&Written { failure, offsets, schemas })).into_response()
+    match failure {
+        Some(error) => (error.status(), body::v2(&FailedWrite { error, written })).into_response(),
+        None => body::v2(&written),
+    }
 }
 
 /// A status of 4xx promises that no record is stored.
-fn failure_of(placed: &[(PartitionName, Record)], outcomes: &[Outcome]) -> Option<ApiError> {
+fn failure_of(placed: &[Placed], outcomes: &[Outcome]) -> Option<ApiError> {
     let all = placed.iter().zip(outcomes);
     let failed: Vec<_> = all
         .filter_map(|((partition, _), outcome)| Some((partition, outcome.as_ref().err()?)))
@@ -392,7 +461,7 @@ fn failure_of(placed: &[(PartitionName, Record)], outcomes: &[Outcome]) -> Optio
 
 #[cfg(test)]
 mod tests {
-    use chronik_client::Appended;
+    use chronik_client::{Appended, PartitionName};
     use chronik_types::ErrorCode;
 
     use super::*;
@@ -401,7 +470,7 @@ mod tests {
     fn only_a_request_without_any_effect_is_a_fault_of_the_client() {
         let placed = vec![(PartitionName::new("t", 0), Record::default()); 2];
         let status = |outcomes: [Outcome; 2], is_partial| {
-            respond(&placed, &outcomes, SchemaIds::default(), is_partial).status().as_u16()
+            respond(&placed, &outcomes, Written::default(), is_partial).status().as_u16()
         };
         let [invalid, denied, late] = [
             ErrorCode::InvalidRecord,
@@ -409,7 +478,7 @@ mod tests {
             ErrorCode::RequestTimedOut,
         ]
         .map(|cause| move || Err(cause.into()));
-        let stored = |offset| Ok(Appended { offset, append_time: None });
+        let stored = |offset| Ok(Appended { offset, ..Appended::default() });
 
         assert_eq!(status([stored(Some(1)), stored(None)], false), 200);
         assert_eq!(status([invalid(), invalid()], false), 400);

@@ -27,7 +27,7 @@ use chronik_config_keys::TimestampType;
 use chronik_env::{DecompressionBudget, Env};
 use chronik_net::ListenerInfo;
 use chronik_rest::{ApiError, Cluster, Options, Proxy, TopicLimits, code};
-use chronik_security::{Caller, ClientAddress};
+use chronik_security::{Caller, ClientAddress, acl::Action};
 use chronik_types::BrokerId;
 use futures_util::future::BoxFuture;
 use tokio::io::DuplexStream;
@@ -64,7 +64,7 @@ pub(crate) struct RunningProxy {
 struct Gate {
     /// `None` if clients need no login.
     logins: Option<HttpLogins>,
-    /// The names of this machine in the configuration.
+    /// The names of this machine in the configuration. A balancer on it can serve a listed page under its own name.
     own_names: Vec<String>,
     origins: Vec<String>,
 }
@@ -109,15 +109,20 @@ impl<'c> Prepared<'c> {
             allows_partial_writes: settings.allows_partial_writes,
         };
         let proxy =
-            Proxy::new(env.clone(), Box::new(cluster), &options, &mut node.registry().lock());
+            Proxy::new(env.clone(), Arc::new(cluster), &options, &mut node.registry().lock());
 
         let threads = options::handshake_threads(config);
         let advertised = config.listeners.iter().map(|listener| &listener.advertised_host);
+        let of_pages = settings.origins.iter().filter_map(|origin| cors::host_of(origin));
         let gate = Gate {
             logins: settings
                 .requires_login
                 .then(|| node.http_logins(&settings.sasl_listeners, threads)),
-            own_names: advertised.chain([&settings.address.host]).cloned().collect(),
+            own_names: advertised
+                .chain([&settings.address.host])
+                .cloned()
+                .chain(of_pages)
+                .collect(),
             origins: settings.origins.clone(),
         };
 
@@ -130,7 +135,7 @@ impl<'c> Prepared<'c> {
 }
 
 impl RunningProxy {
-    /// Ends the streams, instances and receipts, and completes the other requests in flight.
+    /// Ends the streams and instances, and completes the other requests in flight.
     pub async fn stop(self) {
         self.proxy.begin_stop();
         self.serving.stop(options::DRAIN_TIMEOUT).await;
@@ -186,7 +191,10 @@ impl Gate {
         {
             return Err(ApiError::new(
                 code::DENIED,
-                format!("Forbidden: {reason}; see docs/http.md#web-pages"),
+                format!(
+                    "Forbidden: {reason}. To allow a domain name or a page, add its origin, such as https://shop.example, to \
+                     http.proxy.cors.origins; see docs/http.md#web-pages"
+                ),
             ));
         }
 
@@ -219,6 +227,21 @@ impl Cluster for OwnCluster {
             options.connection.decompression = Some(Arc::clone(&self.decompression));
             Ok(options)
         })
+    }
+
+    fn authorize<'c>(
+        &'c self,
+        caller: &'c Caller,
+        action: Action<'c>,
+    ) -> BoxFuture<'c, Result<bool, ApiError>> {
+        Box::pin(async move {
+            let decision = self.node.read(|node| node.authorize(caller, action)).await;
+            decision.map_err(|error| ApiError::new(code::UNAVAILABLE, error.to_string()))
+        })
+    }
+
+    fn serves_jobs(&self) -> BoxFuture<'_, bool> {
+        Box::pin(async { self.node.read(Node::serves_jobs).await.unwrap_or(false) })
     }
 
     fn connect_proxy<'c>(

@@ -2,10 +2,13 @@
 
 mod access;
 mod instances;
+mod keys;
 mod limits;
+mod locks;
 mod queues;
 mod reading;
 mod schemas;
+mod sharing;
 mod writing;
 
 use std::{

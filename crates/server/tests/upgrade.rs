@@ -25,12 +25,16 @@ fn versions(cluster: &Cluster) -> Value {
 
 /// Gives the cluster the level that it has after an upgrade from the previous release.
 pub(crate) async fn lower_the_level(cluster: &Cluster) {
+    lower_the_level_to(cluster, 1).await;
+}
+
+pub(crate) async fn lower_the_level_to(cluster: &Cluster, level: i16) {
     let bootstrap = vec![HostPort::parse(&format!("127.0.0.1:{}", cluster.ports[0].0)).unwrap()];
     let connection = ConnectionOptions::new("upgrade-test", std::time::Duration::from_secs(30));
     let client = Client::connect(&Env::real(), Options { bootstrap, connection }).await.unwrap();
     let update = FeatureUpdateKey {
         feature: FEATURE.into(),
-        max_version_level: 1,
+        max_version_level: level,
         upgrade_type: 2,
         ..Default::default()
     };

@@ -9,9 +9,9 @@ use axum::{
 };
 use chronik_client::{Committed, Generation, GroupOffsets, PartitionName};
 use chronik_types::ErrorCode;
-use serde::Deserialize;
-use serde_json::json;
+use serde::{Deserialize, Serialize};
 use tokio::time::sleep;
+use utoipa::ToSchema;
 
 use super::{
     instance::{Source, Turn},
@@ -20,7 +20,7 @@ use super::{
     positions::committed_offsets,
 };
 use crate::{
-    body,
+    body::{self, V2},
     error::{ApiError, Result, code},
 };
 
@@ -29,7 +29,7 @@ const RETRY_TIMEOUT: Duration = Duration::from_secs(10);
 const RETRY_PAUSE: Duration = Duration::from_millis(200);
 
 /// The name of the list selects the meaning of the offsets, because the wrong one would skip or repeat a record.
-#[derive(Deserialize)]
+#[derive(Deserialize, ToSchema)]
 #[serde(deny_unknown_fields)]
 struct Commit {
     /// Confluent's: the last records that are done.
@@ -38,8 +38,21 @@ struct Commit {
     partitions: Option<Vec<NamedOffset>>,
 }
 
+#[derive(Serialize, ToSchema)]
+struct OffsetList {
+    offsets: Vec<NamedOffset>,
+}
+
+/// Commits offsets.
+///
+/// Without a body, it commits the positions after the delivered records. A body with `partitions` gets the status 204.
+#[utoipa::path(
+    post, path = "/consumers/{group}/instances/{name}/offsets", operation_id = "commit",
+    request_body = Option<Commit>,
+    responses((status = OK, body = Vec<NamedOffset>, content_type = V2), (status = NO_CONTENT))
+)]
 pub(super) async fn commit(mut turn: Turn, body: Body) -> Result<Response> {
-    let request: Commit = body::read_object(&turn.proxy, body).await?;
+    let request: Commit = body::read_object(&turn.proxy, body, body::BYTES_MAX).await?;
     let is_redpandas = request.partitions.is_some();
     let named = match (request.offsets, request.partitions) {
         (Some(_), Some(_)) => {
@@ -74,14 +87,21 @@ pub(super) async fn commit(mut turn: Turn, body: Body) -> Result<Response> {
     Ok(body::v2(&Vec::from_iter(offsets.iter().map(shown))))
 }
 
+/// Gets the committed offsets. This GET has a body, as in Confluent's REST Proxy.
+///
 /// Partitions without an offset are left out.
+#[utoipa::path(
+    get, path = "/consumers/{group}/instances/{name}/offsets", operation_id = "getCommittedOffsets",
+    request_body = PartitionList,
+    responses((status = OK, body = OffsetList, content_type = V2))
+)]
 pub(super) async fn stored(turn: Turn, body: Body) -> Result<Response> {
-    let list: PartitionList = body::read_object(&turn.proxy, body).await?;
+    let list: PartitionList = body::read_object(&turn.proxy, body, body::LIST_BYTES_MAX).await?;
     let partitions = list.names()?;
     let stored = committed_offsets(&turn.session.client, &turn.instance.group).await?;
 
     let offsets = partitions.iter().filter_map(|name| stored.get_key_value(name)).map(shown);
-    Ok(body::v2(&json!({"offsets": Vec::from_iter(offsets)})))
+    Ok(body::v2(&OffsetList { offsets: offsets.collect() }))
 }
 
 /// Commits the positions if the instance does that automatically. After a temporary failure, the next poll tries again.

@@ -8,9 +8,9 @@ use axum::{
     http::{HeaderMap, StatusCode, header::HOST},
     response::Response,
 };
-use chronik_admin::rights::Right;
 use chronik_security::acl::Operation;
-use serde_json::json;
+use serde::Serialize;
+use utoipa::ToSchema;
 
 use super::{
     InstanceName, commits,
@@ -20,11 +20,32 @@ use super::{
     unknown_instance,
 };
 use crate::{
-    Proxy, body,
+    Proxy,
+    body::{self, V2},
     error::Result,
-    sessions::{Session, check_group_name},
+    sessions::Session,
 };
 
+#[derive(Serialize, ToSchema)]
+struct CreatedInstance {
+    instance_id: String,
+    base_uri: String,
+}
+
+#[derive(Serialize, ToSchema)]
+struct InstanceLocation {
+    instance_id: String,
+    node_id: i32,
+}
+
+/// Creates a consumer instance.
+///
+/// An instance ends with its node, and after five minutes without a request. Its requests then get the code 40403.
+#[utoipa::path(
+    post, path = "/consumers/{group}", operation_id = "createInstance",
+    request_body = Option<Settings>,
+    responses((status = OK, body = CreatedInstance, content_type = V2))
+)]
 pub(super) async fn create(
     State(proxy): State<Arc<Proxy>>,
     session: Session,
@@ -32,9 +53,9 @@ pub(super) async fn create(
     headers: HeaderMap,
     body: Body,
 ) -> Result<Response> {
-    let settings = Settings::parse(&body::read_object(&proxy, body).await?)?;
-    check_group_name(&group)?;
-    session.require(Right::group(Operation::Read, &group)).await?;
+    session.require_on_group(Operation::Read, &group).await?;
+    let settings =
+        Settings::parse(&body::read_object(&proxy, body, body::SETTINGS_BYTES_MAX).await?)?;
 
     let chosen = settings.name.clone();
     let is_chosen = chosen.is_some();
@@ -50,7 +71,7 @@ pub(super) async fn create(
     }
 
     let base_uri = format!("{}{}", base_url(&proxy.url, &headers), name.path());
-    Ok(body::v2(&json!({"instance_id": name.name, "base_uri": base_uri})))
+    Ok(body::v2(&CreatedInstance { instance_id: name.name, base_uri }))
 }
 
 /// A node that does not answer can have the name. It delays the client only until the cluster fences it.
@@ -62,7 +83,13 @@ async fn check_others(proxy: &Arc<Proxy>, session: &Session, name: &InstanceName
     }
 }
 
+/// Finds the node of an instance.
+///
 /// It does not wait for other requests of the instance, and does not count as its use.
+#[utoipa::path(
+    get, path = "/consumers/{group}/instances/{name}", operation_id = "getInstance",
+    responses((status = OK, body = InstanceLocation, content_type = V2))
+)]
 pub(super) async fn describe(
     State(proxy): State<Arc<Proxy>>,
     session: Session,
@@ -70,9 +97,14 @@ pub(super) async fn describe(
 ) -> Result<Response> {
     let name = InstanceName::new(&session, group, name);
     proxy.instances.get(&name).ok_or_else(unknown_instance)?;
-    Ok(body::v2(&json!({"instance_id": name.name, "node_id": proxy.node_id})))
+    Ok(body::v2(&InstanceLocation { instance_id: name.name, node_id: proxy.node_id }))
 }
 
+/// Deletes an instance.
+#[utoipa::path(
+    delete, path = "/consumers/{group}/instances/{name}", operation_id = "deleteInstance",
+    responses((status = NO_CONTENT))
+)]
 pub(super) async fn delete(mut turn: Turn) -> Result<StatusCode> {
     commits::before_leaving(&mut turn).await;
     turn.proxy.instances.remove(&turn.name);

@@ -9,6 +9,7 @@ use axum::{
     response::Response,
 };
 use bytes::Bytes;
+use chronik_security::acl::Operation;
 use futures_util::stream::{FuturesUnordered, StreamExt as _};
 
 use super::{InstanceName, unknown_instance};
@@ -39,6 +40,9 @@ pub(super) async fn route(
     request: Request,
     next: Next,
 ) -> Result<Response> {
+    if request.method() == Method::POST {
+        session.require_on_group(Operation::Read, &group).await?;
+    }
     let name = InstanceName::new(&session, group, name);
     if proxy.instances.get(&name).is_some() || request.extensions().get::<Forwarded>().is_some() {
         return Ok(next.run(request).await);
@@ -46,7 +50,9 @@ pub(super) async fn route(
 
     let (head, body) = request.into_parts();
     let mut reservation = proxy.memory.reservation();
-    let bytes = body::read(body, &mut reservation).await?;
+    let bytes_max =
+        if head.method == Method::POST { body::BYTES_MAX } else { body::LIST_BYTES_MAX };
+    let bytes = body::read(body, bytes_max, &mut reservation).await?;
     let target = head.uri.path_and_query().map(ToString::to_string).unwrap_or_default();
     let outgoing = Outgoing::new(&head.method, target, reservation.attach(bytes), REQUEST_TIMEOUT)
         .accepting(&head.headers);

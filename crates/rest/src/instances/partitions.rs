@@ -2,19 +2,20 @@
 
 use chronik_client::PartitionName;
 use serde::{Deserialize, Serialize};
+use utoipa::ToSchema;
 
 use crate::{
     error::{ApiError, Result},
     sessions::check_topic_name,
 };
 
-#[derive(Serialize, Deserialize)]
+#[derive(Serialize, Deserialize, ToSchema)]
 #[serde(deny_unknown_fields)]
 pub(super) struct PartitionList {
     partitions: Vec<NamedPartition>,
 }
 
-#[derive(Serialize, Deserialize)]
+#[derive(Serialize, Deserialize, ToSchema)]
 #[serde(deny_unknown_fields)]
 struct NamedPartition {
     topic: String,
@@ -22,7 +23,8 @@ struct NamedPartition {
 }
 
 /// Clients often send back whole records, so further fields are no error.
-#[derive(Serialize, Deserialize)]
+#[derive(Serialize, Deserialize, ToSchema)]
+#[schema(as = Offset)]
 pub(super) struct NamedOffset {
     pub topic: String,
     pub partition: i32,

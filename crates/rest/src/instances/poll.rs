@@ -20,18 +20,22 @@ use crate::{
     error::{ApiError, Result, code},
     follower::{Fetched, Follower, Part},
     list::{self, List},
-    shown::View,
+    openapi::RECORDS,
+    shown::{ShownRecord, View},
 };
 
 /// A poll gives way to another request only after this time, so that two clients of one instance do not poll without pause.
 const TURN_MIN: Duration = Duration::from_millis(100);
 
-#[derive(Deserialize)]
+#[derive(Deserialize, utoipa::IntoParams)]
 #[serde(deny_unknown_fields)]
+#[into_params(parameter_in = Query)]
 pub(super) struct Parameters {
-    /// The time to wait for a record, in milliseconds.
-    timeout: Option<u64>,
-    max_bytes: Option<usize>,
+    /// The milliseconds to wait for a record, up to 30,000. -1 means the default.
+    timeout: Option<i64>,
+    /// Limit of the response: 1 MiB by default, and at most 8 MiB. The first record is returned whatever its size is.
+    max_bytes: Option<i64>,
+    /// Adds `timestamp` and `headers` to each record.
     #[serde(default)]
     details: bool,
 }
@@ -49,6 +53,14 @@ enum Ending {
     Rebalance,
 }
 
+/// Polls for committed records.
+///
+/// `Accept` must allow the format of the instance. The default of `timeout` is its `consumer.request.timeout.ms`.
+#[utoipa::path(
+    get, path = "/consumers/{group}/instances/{name}/records", operation_id = "poll",
+    params(Parameters),
+    responses((status = OK, body = Vec<ShownRecord>, content_type = RECORDS))
+)]
 pub(super) async fn records(
     Query(parameters): Query<Parameters>,
     headers: HeaderMap,

@@ -6,6 +6,8 @@ use axum::{body::Body, http::StatusCode};
 use chronik_client::{Client, Isolation, PartitionName, Position};
 use chronik_types::Timestamp;
 use serde::Deserialize;
+use serde_json::value::RawValue;
+use utoipa::ToSchema;
 
 use super::{
     instance::Turn,
@@ -17,37 +19,58 @@ use crate::{
     error::{ApiError, Result, code},
     follower::Cursor,
     sessions::usable,
+    text::text_of,
     v3::records::parse_time,
 };
 
 type Offsets = BTreeMap<PartitionName, i64>;
 
-#[derive(Deserialize)]
+#[derive(Deserialize, ToSchema)]
 #[serde(deny_unknown_fields)]
 struct Seek {
     offsets: Option<Vec<NamedOffset>>,
     timestamps: Option<Vec<NamedTime>>,
 }
 
-#[derive(Deserialize)]
+#[derive(Deserialize, ToSchema)]
+#[schema(as = Time)]
 struct NamedTime {
     topic: String,
     partition: i32,
+    /// Milliseconds since 1970, or a string with a time in RFC 3339.
+    #[schema(value_type = Value)]
     timestamp: Time,
 }
 
 #[derive(Deserialize)]
-#[serde(
-    untagged,
-    expecting = "`timestamp` must be a number of milliseconds, or a time like 2026-01-31T08:00:00Z"
-)]
+#[serde(try_from = "Box<RawValue>")]
 enum Time {
     Milliseconds(u64),
     Text(String),
 }
 
+impl TryFrom<Box<RawValue>> for Time {
+    type Error = &'static str;
+
+    /// Another value is refused without the memory for its parts.
+    fn try_from(value: Box<RawValue>) -> Result<Self, Self::Error> {
+        let number = value.get().parse().map(Self::Milliseconds);
+        let time = number.or_else(|_| text_of(&value).map(Self::Text));
+        time.map_err(
+            |_| "`timestamp` must be a number of milliseconds, or a time like 2026-01-31T08:00:00Z",
+        )
+    }
+}
+
+/// Seeks to offsets or times.
+#[utoipa::path(
+    post, path = "/consumers/{group}/instances/{name}/positions", operation_id = "seek",
+    request_body = Seek,
+    responses((status = NO_CONTENT))
+)]
 pub(super) async fn to_offsets(turn: Turn, body: Body) -> Result<StatusCode> {
-    let Seek { offsets, timestamps } = body::read_object(&turn.proxy, body).await?;
+    let Seek { offsets, timestamps } =
+        body::read_object(&turn.proxy, body, body::BYTES_MAX).await?;
     if offsets.is_none() && timestamps.is_none() {
         return Err(ApiError::new(
             code::UNPROCESSABLE,
@@ -68,17 +91,29 @@ pub(super) async fn to_offsets(turn: Turn, body: Body) -> Result<StatusCode> {
     seek(turn, exact, wanted).await
 }
 
+/// Seeks to the first records. An empty list means all assigned partitions.
+#[utoipa::path(
+    post, path = "/consumers/{group}/instances/{name}/positions/beginning", operation_id = "seekToBeginning",
+    request_body = PartitionList,
+    responses((status = NO_CONTENT))
+)]
 pub(super) async fn to_beginning(turn: Turn, body: Body) -> Result<StatusCode> {
     to_edge(turn, body, Position::Start).await
 }
 
+/// Seeks past the last records. An empty list means all assigned partitions.
+#[utoipa::path(
+    post, path = "/consumers/{group}/instances/{name}/positions/end", operation_id = "seekToEnd",
+    request_body = PartitionList,
+    responses((status = NO_CONTENT))
+)]
 pub(super) async fn to_end(turn: Turn, body: Body) -> Result<StatusCode> {
     to_edge(turn, body, Position::End).await
 }
 
 /// An empty list means all assigned partitions, as in Kafka's consumer.
 async fn to_edge(mut turn: Turn, body: Body, edge: Position) -> Result<StatusCode> {
-    let list: PartitionList = body::read_object(&turn.proxy, body).await?;
+    let list: PartitionList = body::read_object(&turn.proxy, body, body::BYTES_MAX).await?;
     let mut partitions = list.names()?;
     if partitions.is_empty() {
         partitions.extend(turn.state.stable_assignment().await?.partitions.into_keys());

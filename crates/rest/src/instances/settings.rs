@@ -1,10 +1,14 @@
 //! The settings of a new instance. Confluent's clients send numbers and flags also as strings.
 
-use std::time::Duration;
+use std::{borrow::Cow, time::Duration};
 
 use chronik_admin::records::select::shortened;
 use serde::Deserialize as _;
 use serde_json::{Map, Value};
+use utoipa::{
+    PartialSchema, ToSchema,
+    openapi::{ObjectBuilder, RefOr, Schema, Type, schema::SchemaType},
+};
 
 use crate::{
     error::{ApiError, Result, code},
@@ -13,7 +17,15 @@ use crate::{
 };
 
 const NAME_BYTES_MAX: usize = 249;
-const KEYS: &str = "name, format, auto.offset.reset, auto.commit.enable, fetch.min.bytes and consumer.request.timeout.ms";
+/// The name of each setting, its type besides a string, and its description.
+const KEYS: [(&str, Option<Type>, &str); 6] = [
+    ("name", None, "Random by default."),
+    ("format", None, "`binary` (the default), `json`, `avro`, `protobuf` or `jsonschema`."),
+    ("auto.offset.reset", None, "`earliest`, `latest` (the default) or `none`."),
+    ("auto.commit.enable", Some(Type::Boolean), "By default, a poll commits the previous one."),
+    ("fetch.min.bytes", Some(Type::Integer), "A poll waits for keys and values of this size."),
+    ("consumer.request.timeout.ms", Some(Type::Integer), "The default of `timeout` in a poll."),
+];
 
 pub(super) struct Settings {
     pub name: Option<String>,
@@ -98,11 +110,31 @@ impl Settings {
                 return Err(ApiError::new(code::INVALID_SETTING, text));
             }
             _ => {
-                let text = format!("Unknown setting `{}`; an instance has {KEYS}.", shortened(key));
+                let keys = KEYS.map(|(name, ..)| name).join(", ");
+                let text = format!("Unknown setting `{}`; an instance has {keys}.", shortened(key));
                 return Err(ApiError::new(code::UNPROCESSABLE, text));
             }
         }
         Ok(())
+    }
+}
+
+impl ToSchema for Settings {
+    fn name() -> Cow<'static, str> {
+        "InstanceSettings".into()
+    }
+}
+
+impl PartialSchema for Settings {
+    fn schema() -> RefOr<Schema> {
+        let mut object = ObjectBuilder::new();
+        for (name, own_type, description) in KEYS {
+            let types =
+                SchemaType::from_iter(own_type.into_iter().chain([Type::String, Type::Null]));
+            let setting = ObjectBuilder::new().schema_type(types).description(Some(description));
+            object = object.property(name, setting);
+        }
+        object.into()
     }
 }
 

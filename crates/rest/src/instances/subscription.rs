@@ -3,12 +3,11 @@
 use std::{collections::HashMap, sync::Arc};
 
 use axum::{body::Body, http::StatusCode, response::Response};
-use chronik_admin::rights::Right;
 use chronik_client::{Generation, PartitionName};
 use chronik_java_regex::JavaRegex;
 use chronik_security::acl::Operation;
-use serde::Deserialize;
-use serde_json::json;
+use serde::{Deserialize, Serialize};
+use utoipa::ToSchema;
 
 use super::{
     commits,
@@ -19,7 +18,7 @@ use super::{
     settings::Reset,
 };
 use crate::{
-    body,
+    body::{self, V2},
     error::{ApiError, Result, code},
     lasting_client::LastingClient,
     metadata::find_partition,
@@ -29,15 +28,29 @@ use crate::{
 const TOPICS_MAX: usize = 1_000;
 const PATTERN_BYTES_MAX: usize = 4_096;
 
-#[derive(Deserialize)]
+/// It has one of the two fields. An empty list ends the subscription.
+#[derive(Deserialize, ToSchema)]
 #[serde(deny_unknown_fields)]
+#[schema(as = Subscription)]
 struct NewSubscription {
     topics: Option<Vec<String>>,
+    /// A regular expression of Java.
     topic_pattern: Option<String>,
 }
 
+#[derive(Serialize, ToSchema)]
+struct TopicList {
+    topics: Vec<String>,
+}
+
+/// Subscribes to topics.
+#[utoipa::path(
+    post, path = "/consumers/{group}/instances/{name}/subscription", operation_id = "subscribe",
+    request_body = NewSubscription,
+    responses((status = NO_CONTENT))
+)]
 pub(super) async fn subscribe(mut turn: Turn, body: Body) -> Result<StatusCode> {
-    let new: NewSubscription = body::read_object(&turn.proxy, body).await?;
+    let new: NewSubscription = body::read_object(&turn.proxy, body, body::LIST_BYTES_MAX).await?;
     let subscription = new.parse()?;
     match &turn.state.source {
         Source::Assigned(_) => return Err(mixed()),
@@ -65,24 +78,42 @@ pub(super) async fn subscribe(mut turn: Turn, body: Body) -> Result<StatusCode> 
     Ok(StatusCode::NO_CONTENT)
 }
 
+/// Ends the subscription.
+///
 /// It also ends an assignment of the client.
+#[utoipa::path(
+    delete, path = "/consumers/{group}/instances/{name}/subscription", operation_id = "unsubscribe",
+    responses((status = NO_CONTENT))
+)]
 pub(super) async fn unsubscribe(mut turn: Turn) -> Result<StatusCode> {
     commits::before_leaving(&mut turn).await;
     turn.state.clear().await;
     Ok(StatusCode::NO_CONTENT)
 }
 
+/// Lists the subscribed topics.
+#[utoipa::path(
+    get, path = "/consumers/{group}/instances/{name}/subscription", operation_id = "getSubscription",
+    responses((status = OK, body = TopicList, content_type = V2))
+)]
 pub(super) async fn topics(turn: Turn) -> Response {
     let topics = match &turn.state.source {
         Source::Subscribed(membership) => membership.topics(),
         Source::Assigned(_) | Source::None => Vec::new(),
     };
-    body::v2(&json!({"topics": topics}))
+    body::v2(&TopicList { topics })
 }
 
+/// Assigns partitions in place of a subscription. An empty list ends the assignment.
+///
 /// A partition that the instance has already keeps its position.
+#[utoipa::path(
+    post, path = "/consumers/{group}/instances/{name}/assignments", operation_id = "assign",
+    request_body = PartitionList,
+    responses((status = NO_CONTENT))
+)]
 pub(super) async fn assign(mut turn: Turn, body: Body) -> Result<StatusCode> {
-    let list: PartitionList = body::read_object(&turn.proxy, body).await?;
+    let list: PartitionList = body::read_object(&turn.proxy, body, body::BYTES_MAX).await?;
     let partitions = list.names()?;
     if matches!(turn.state.source, Source::Subscribed(_)) {
         return Err(mixed());
@@ -108,6 +139,11 @@ pub(super) async fn assign(mut turn: Turn, body: Body) -> Result<StatusCode> {
     Ok(StatusCode::NO_CONTENT)
 }
 
+/// Lists the assigned partitions.
+#[utoipa::path(
+    get, path = "/consumers/{group}/instances/{name}/assignments", operation_id = "getAssignment",
+    responses((status = OK, body = PartitionList, content_type = V2))
+)]
 pub(super) async fn partitions(mut turn: Turn) -> Result<Response> {
     let assignment = turn.state.stable_assignment().await?;
     Ok(body::v2(&PartitionList::new(assignment.partitions.keys())))
@@ -149,7 +185,7 @@ impl NewSubscription {
 /// A member without the right would take partitions from the others, and read none of them.
 async fn require_reading(turn: &Turn, topics: &[&str]) -> Result<()> {
     for topic in topics {
-        turn.session.require(Right::topic(Operation::Read, topic)).await?;
+        turn.session.require_on_topic(Operation::Read, topic).await?;
     }
     Ok(())
 }

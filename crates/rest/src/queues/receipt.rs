@@ -3,26 +3,41 @@
 use std::{fmt, str::FromStr};
 
 use chronik_admin::records::select::shortened;
-use chronik_types::Uuid;
+use chronik_client::jobs;
 use serde::{Deserialize, Serialize};
 
+use super::before_upgrade::SessionReceipt;
+
+/// Both kinds have five parts. The last is a UUID in one, and a number in the other.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 #[serde(into = "String", try_from = "String")]
-pub(super) struct Receipt {
-    /// The node whose session holds the lock.
-    pub node: i32,
-    /// It is random, so a receipt means nothing after a restart.
-    pub session: Uuid,
-    pub partition: i32,
-    pub offset: i64,
-    /// Distinguishes the deliveries of a record in one session, which its leader cannot do.
-    pub serial: u64,
+pub(super) enum Receipt {
+    OfLeader(jobs::Receipt),
+    OfSession(SessionReceipt),
 }
 
 impl fmt::Display for Receipt {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let Self { node, session, partition, offset, serial } = self;
-        write!(f, "{node}.{session}.{partition}.{offset}.{serial}")
+        match self {
+            Self::OfLeader(jobs::Receipt { leader, topic_id, partition, offset, delivery_id }) => {
+                write!(f, "{leader}.{topic_id}.{partition}.{offset}.{delivery_id}")
+            }
+            Self::OfSession(SessionReceipt { node, session, partition, offset, serial }) => {
+                write!(f, "{node}.{session}.{partition}.{offset}.{serial}")
+            }
+        }
+    }
+}
+
+impl From<jobs::Receipt> for Receipt {
+    fn from(receipt: jobs::Receipt) -> Self {
+        Self::OfLeader(receipt)
+    }
+}
+
+impl From<SessionReceipt> for Receipt {
+    fn from(receipt: SessionReceipt) -> Self {
+        Self::OfSession(receipt)
     }
 }
 
@@ -36,24 +51,28 @@ impl TryFrom<String> for Receipt {
     type Error = String;
 
     fn try_from(text: String) -> Result<Self, String> {
-        fn next<'t, T: FromStr>(parts: &mut impl Iterator<Item = &'t str>) -> Option<T> {
-            parts.next()?.parse().ok()
-        }
-        let parse = || {
-            let parts = &mut text.split('.');
-            Some(Self {
-                node: next(parts)?,
-                session: next(parts)?,
-                partition: next(parts)?,
-                offset: next(parts)?,
-                serial: next(parts)?,
-            })
-        };
-
         // A response names receipts by their text, so each must have only one.
-        let receipt = parse().filter(|receipt| receipt.to_string() == text);
+        let receipt = parse(&text).filter(|receipt| receipt.to_string() == text);
         receipt.ok_or_else(|| format!("`{}` is not the `receipt` of a record", shortened(&text)))
     }
+}
+
+fn parse(text: &str) -> Option<Receipt> {
+    fn next<'t, T: FromStr>(parts: &mut impl Iterator<Item = &'t str>) -> Option<T> {
+        parts.next()?.parse().ok()
+    }
+    let parts = &mut text.split('.');
+    let node = next(parts)?;
+    let id = next(parts)?;
+    let partition = next(parts)?;
+    let offset = next(parts)?;
+    let last = parts.next()?;
+
+    if let Ok(delivery_id) = last.parse() {
+        let receipt = jobs::Receipt { leader: node, topic_id: id, partition, offset, delivery_id };
+        return Some(receipt.into());
+    }
+    Some(SessionReceipt { node, session: id, partition, offset, serial: last.parse().ok()? }.into())
 }
 
 #[cfg(test)]
@@ -62,12 +81,16 @@ mod tests {
 
     #[test]
     fn a_receipt_is_read_exactly_or_refused() {
-        let text = "2.OhJd1sQXTluo-c98ZXHNwg.0.17.5";
-        assert_eq!(Receipt::try_from(text.to_owned()).unwrap().to_string(), text);
-        for invalid in
-            ["", text.rsplit_once('.').unwrap().0, &format!("{text}.1"), &format!("+{text}")]
-        {
-            assert!(Receipt::try_from(invalid.to_owned()).is_err(), "{invalid}");
+        for (last, is_of_leader) in [("5", false), ("AAAAAAAAAAAAAAAAAAAAAQ", true)] {
+            let text = format!("2.OhJd1sQXTluo-c98ZXHNwg.0.17.{last}");
+            let receipt = Receipt::try_from(text.clone()).unwrap();
+            assert_eq!(receipt.to_string(), text);
+            assert_eq!(matches!(receipt, Receipt::OfLeader(_)), is_of_leader);
+            for invalid in
+                ["", text.rsplit_once('.').unwrap().0, &format!("{text}.1"), &format!("+{text}")]
+            {
+                assert!(Receipt::try_from(invalid.to_owned()).is_err(), "{invalid}");
+            }
         }
     }
 }

@@ -1,274 +1,305 @@
 //! Receives records of a queue.
 //!
-//! A request asks one leader after the other without waiting there. A fetch that waits would hold up the acknowledgements of
-//! its session, and several of them could lock more records than the request wants.
+//! A round asks one leader after the other without waiting there, because several leaders at once could lock more records
+//! than the request wants. Between two rounds, the request waits until a leader has some.
 
-use std::{collections::BTreeMap, sync::Arc, time::Duration};
+use std::{collections::BTreeSet, time::Duration};
 
 use axum::{
     body::Body,
-    extract::{Path, Query, State},
-    http::{HeaderMap, header::CONTENT_TYPE},
-    response::{IntoResponse as _, Response},
+    extract::{Path, Query},
+    http::HeaderMap,
+    response::Response,
 };
-use chronik_client::{Delivery, PartitionName, Topic};
+use chronik_client::{
+    Topic,
+    jobs::{Demand, LedPartitions},
+};
+use chronik_security::acl::Operation;
+use chronik_types::Monotonic;
 use futures_util::stream::{FuturesUnordered, StreamExt as _};
-use serde::{Deserialize, Serialize};
+use serde::Deserialize;
 use serde_json::{Map, Value};
-use tokio::time::{sleep, timeout};
+use tokio::{
+    task::JoinHandle,
+    time::{sleep, timeout},
+};
 
 use super::{
-    Queue, QueueName,
-    leader_session::{Taken, Unsent},
-    receipt::Receipt,
+    before_upgrade,
+    connections::Turn,
+    jobs::{self, Job, Taken, Unsent},
+    settle::Worker,
 };
 use crate::{
-    Proxy,
-    arrivals::{Ends, Watched},
-    body, delivery,
+    body,
     error::{ApiError, Result, code},
     format::Format,
     list,
-    sessions::{Session, check_group_name, token_expiry},
-    shown::{ShownRecord, View},
+    openapi::RECORDS,
+    sessions::{TOKEN_MS_MIN, token_expiry},
+    shown::View,
 };
 
 const RECORDS_MAX: i32 = 500;
-/// The longest time between two rounds. Nothing announces a record that is released, or whose lock or retry delay has ended.
-const ROUND_INTERVAL_MAX: Duration = Duration::from_millis(500);
-/// The shortest time between two rounds. A new record wakes all waiting workers, and only one of them gets it.
-const ROUND_INTERVAL_MIN: Duration = Duration::from_millis(50);
-/// A round asks no further leader when its records have this size.
+/// Limit of the keys, values and headers of a response, except for its first record.
 const RESPONSE_BYTES: usize = 1 << 20;
+/// The time after which a round goes on to the next leader. A later answer still counts while the request waits.
+const LEADER_TIMEOUT: Duration = Duration::from_secs(1);
+/// The time that a leader has to load the state of its partitions.
+const LOAD_WAIT: Duration = Duration::from_millis(800);
+/// The longest time between two rounds. A round finds new partitions and leaders, and a revoked right.
+const ROUND_INTERVAL_MAX: Duration = Duration::from_secs(2);
+/// The pause after a round in which another worker was faster.
+const MISS_PAUSE: Duration = Duration::from_millis(20);
+/// The pause after a failed round, and between all rounds before an upgrade is finished.
+const RETRY_PAUSE: Duration = Duration::from_millis(200);
 
-#[derive(Deserialize)]
+#[derive(Deserialize, utoipa::IntoParams)]
 #[serde(deny_unknown_fields)]
+#[into_params(parameter_in = Query)]
 pub(super) struct Parameters {
+    /// From 1 (the default) to 500.
     max_records: Option<i32>,
-    /// The time to wait for a record, in milliseconds.
-    timeout: Option<u64>,
+    /// The milliseconds to wait for a record: 1,000 by default, and at most 30,000.
+    timeout: Option<i64>,
+    /// Adds `timestamp` and `headers` to each record.
     #[serde(default)]
     details: bool,
 }
 
-#[derive(Serialize)]
-struct Job<'r> {
-    #[serde(flatten)]
-    record: ShownRecord<'r>,
-    receipt: Receipt,
-    delivery_count: i16,
-    lock_duration_ms: u64,
-    /// Why key and value are Base64. A failed request would use up the attempts of its records, and no worker would see them.
-    #[serde(skip_serializing_if = "Option::is_none")]
-    error: Option<String>,
-    #[serde(skip_serializing_if = "Option::is_none")]
-    error_code: Option<u32>,
-}
-
 /// One request.
 struct Receiver {
-    proxy: Arc<Proxy>,
-    session: Session,
-    queue: Arc<Queue>,
-    max_records: i32,
-    /// Where the partitions of each leader ended before the last round.
-    seen: BTreeMap<i32, Ends>,
+    worker: Worker,
+    topic: String,
+    /// What the request can still take.
+    demand: Demand,
+    taken: Vec<Taken>,
+    /// Dropping a handle does not cancel its task, so late jobs return to their leader.
+    questions: FuturesUnordered<JoinHandle<(i32, Taken)>>,
+    /// The leaders of those questions.
+    asked: BTreeSet<i32>,
+    round: Round,
 }
 
+/// What the leaders have said since a round has begun, besides jobs.
+#[derive(Default)]
+struct Round {
+    /// Whether a leader has answered without a failure.
+    has_answer: bool,
+    needs_opening: bool,
+    failure: Option<ApiError>,
+}
+
+/// Locks records of a queue.
+///
+/// It returns as soon as it has a record, and with an empty list after the timeout. `Accept` selects the format.
+#[utoipa::path(
+    post, path = "/queues/{group}/topics/{topic}/receive", operation_id = "receive",
+    params(Parameters),
+    responses((status = OK, body = Vec<Job>, content_type = RECORDS))
+)]
 pub(super) async fn records(
-    State(proxy): State<Arc<Proxy>>,
-    session: Session,
-    Path((group, topic)): Path<(String, String)>,
+    worker: Worker,
+    Path((_group, topic)): Path<(String, String)>,
     Query(parameters): Query<Parameters>,
     headers: HeaderMap,
     body: Body,
 ) -> Result<Response> {
-    let fields: Map<String, Value> = body::read_object(&proxy, body).await?;
+    let Worker { proxy, session, .. } = &worker;
+    session.require_on_topic(Operation::Read, &topic).await?;
+    let fields: Map<String, Value> =
+        body::read_object(proxy, body, body::SETTINGS_BYTES_MAX).await?;
     if !fields.is_empty() {
-        return Err(ApiError::new(
-            code::UNPROCESSABLE,
-            "This request has no body; its options are parameters, as in ?max_records=10.",
-        ));
+        let text = "This request has no body; its options are parameters, as in ?max_records=10.";
+        return Err(ApiError::new(code::UNPROCESSABLE, text));
     }
     let format = Format::accepted(&headers)?;
     let max_records = parameters.max_records.unwrap_or(1);
     if !(1..=RECORDS_MAX).contains(&max_records) {
-        return Err(ApiError::bad_request(format!(
-            "`max_records` must be between 1 and {RECORDS_MAX}."
-        )));
+        let text = format!("`max_records` must be between 1 and {RECORDS_MAX}.");
+        return Err(ApiError::bad_request(text));
     }
-    check_group_name(&group)?;
-    session.topic(&topic).await?;
-    let _place = proxy.sessions.add_reader(&session)?;
+    let _place = proxy.sessions.add_reader(session)?;
 
-    let queue =
-        proxy.queues.queue(QueueName { principal: session.caller.principal.clone(), group, topic });
-    queue.join(&proxy, &session).await?;
-    let view = View::new(&proxy, &session, format, parameters.details);
-    let mut receiver = Receiver { proxy, session, queue, max_records, seen: BTreeMap::new() };
-    let taken = receiver.first_records(list::wait_of(parameters.timeout, list::WAIT)).await?;
-    Ok(receiver.respond(&view, taken).await)
+    // The connections of a request end with its token, and would take locked jobs along.
+    let mut wait = list::wait_of(parameters.timeout, list::WAIT);
+    if let Some(expiry) = token_expiry(&session.caller) {
+        let left_ms = expiry.millis_since(proxy.env.clock.wall()) - TOKEN_MS_MIN;
+        wait = wait.min(Duration::from_millis(u64::try_from(left_ms).unwrap_or(0)));
+    }
+
+    let receiver = Receiver::new(worker.clone(), topic, max_records);
+    let taken = receiver.first_jobs(proxy.now().after(wait)).await?;
+    jobs::respond(&worker, &View::new(proxy, session, format, parameters.details), taken).await
 }
 
 impl Receiver {
-    /// None after the time. A failure counts only if no leader has answered.
-    async fn first_records(&mut self, wait: Duration) -> Result<Vec<Taken>> {
-        let deadline = self.proxy.now().after(wait);
-        loop {
-            let began = self.proxy.now();
-            let leaders = by_leader(&self.session.topic(&self.queue.name.topic).await?);
+    fn new(worker: Worker, topic: String, max_records: i32) -> Self {
+        let demand = Demand {
+            max_records,
+            max_bytes: RESPONSE_BYTES,
+            follows_other_records: false,
+            wait: LOAD_WAIT,
+        };
+        Self {
+            worker,
+            topic,
+            demand,
+            taken: Vec::new(),
+            questions: FuturesUnordered::new(),
+            asked: BTreeSet::new(),
+            round: Round::default(),
+        }
+    }
 
-            // Records that then lack their memory would have used up an attempt.
-            self.proxy.memory.reservation().grow(RESPONSE_BYTES * body::COPIES)?;
-            let outcome = self.round(&leaders).await;
-            let is_final = match &outcome {
-                Ok(taken) => !taken.is_empty(),
-                Err(error) => error.error_code != code::UNAVAILABLE,
-            };
-            if is_final || self.proxy.now() >= deadline {
-                return outcome;
+    /// None after the deadline.
+    async fn first_jobs(mut self, deadline: Monotonic) -> Result<Vec<Taken>> {
+        let worker = self.worker.clone();
+        let proxy = &worker.proxy;
+        let mut turn: Option<Turn> = None;
+        while self.taken.is_empty() {
+            let topic = worker.session.topic(&self.topic).await?;
+            let woken_by = turn.as_ref().map(|turn| turn.leader);
+            self.ask_all(&topic, woken_by).await;
+            if self.round.needs_opening && self.taken.is_empty() {
+                self.ask_all(&topic, woken_by).await;
             }
+            drop(turn.take());
 
-            let proxy = Arc::clone(&self.proxy);
-            let pause = async {
-                let _ = timeout(ROUND_INTERVAL_MAX, self.arrival(&leaders)).await;
-                sleep(began.after(ROUND_INTERVAL_MIN).since(proxy.now())).await;
+            let has_lasting_error =
+                self.round.failure.as_ref().is_some_and(|error| !error.is_temporary());
+            if !self.taken.is_empty() || has_lasting_error || proxy.now() >= deadline {
+                break;
+            }
+            let pause = match (&self.round.failure, woken_by) {
+                (Some(_), _) => RETRY_PAUSE,
+                (None, Some(_)) => MISS_PAUSE,
+                (None, None) => Duration::ZERO,
             };
             tokio::select! {
-                () = pause => {}
-                () = sleep(deadline.since(proxy.now())) => return outcome,
+                next = next_turn(&worker, &topic, pause) => turn = next,
+                () = self.next_answer(), if !self.questions.is_empty() => {}
+                () = sleep(deadline.since(proxy.now())) => break,
                 () = proxy.stopping() => return Err(ApiError::stopping()),
             }
         }
-    }
 
-    /// Asks the leaders until the request has its records. The first is random, so that no partition is left behind.
-    async fn round(&self, leaders: &[Watched]) -> Result<Vec<Taken>> {
-        let first = self.proxy.env.rng.below(leaders.len().max(1) as u64) as usize;
-        let mut taken: Vec<Taken> = Vec::new();
-        let mut failure =
-            ApiError::new(code::UNAVAILABLE, "No partition of the topic has a leader.");
-        let mut has_answer = false;
-
-        for watched in leaders.iter().cycle().skip(first).take(leaders.len()) {
-            let missing =
-                self.max_records - taken.iter().map(|one| one.jobs.len() as i32).sum::<i32>();
-            if missing <= 0 || memory_bytes(&taken) >= RESPONSE_BYTES {
-                break;
-            }
-            match self.take_from(watched, missing).await {
-                Ok(one) => {
-                    has_answer = true;
-                    taken.extend((!one.jobs.is_empty()).then_some(one));
-                }
-                Err(error) if error.error_code != code::UNAVAILABLE && taken.is_empty() => {
-                    return Err(error);
-                }
-                Err(error) => failure = error,
-            }
+        // If all leaders are slow, only this wait lets a request with a short timeout get a job.
+        while !self.round.has_answer && self.taken.is_empty() && !self.questions.is_empty() {
+            self.next_answer().await;
         }
-        if has_answer { Ok(taken) } else { Err(failure) }
-    }
-
-    async fn take_from(&self, watched: &Watched, max_records: i32) -> Result<Taken> {
-        let topic_id = watched.partitions.first().map(|(_, id)| *id).unwrap_or_default();
-        let session = self.proxy.queues.session(
-            &self.proxy,
-            &self.session,
-            &self.queue,
-            topic_id,
-            watched.leader,
-        )?;
-        session.take(watched.names().cloned().collect(), max_records).await
-    }
-
-    async fn respond(&self, view: &View, taken: Vec<Taken>) -> Response {
-        // A lock ends with the connection of its token.
-        let now = self.proxy.env.clock.wall();
-        let token_ms = token_expiry(&self.session.caller)
-            .map(|expiry| u64::try_from(expiry.millis_since(now)).unwrap_or(0));
-
-        let mut jobs = Vec::new();
-        for one in &taken {
-            let lock_duration_ms =
-                (one.lock_duration.as_millis() as u64).min(token_ms.unwrap_or(u64::MAX));
-            for (delivery, receipt) in &one.jobs {
-                jobs.push(Job::new(view, delivery, *receipt, lock_duration_ms).await);
-            }
+        if self.taken.is_empty() {
+            self.round.into_result()?;
         }
-        self.proxy.metrics.records_read.inc_by(jobs.len() as u64);
-        let text = body::to_json(&jobs);
-        drop(jobs);
-
-        // The records are locked already, so they are sent also if the memory has run out since the check before their round.
-        let mut reservation = self.proxy.memory.reservation();
-        let _ = reservation.grow(text.len());
-        let response =
-            ([(CONTENT_TYPE, view.format.media_type())], reservation.attach(text)).into_response();
-        let unsent = Vec::from_iter(taken.into_iter().map(|one| one.unsent));
-        delivery::then(response, async move { unsent.into_iter().for_each(Unsent::keep) })
+        Ok(self.taken)
     }
 
-    /// Completes when a partition has new records, or when the ends of a leader become known.
-    async fn arrival(&mut self, leaders: &[Watched]) {
-        let Self { proxy, session, seen, .. } = self;
-        let waits = FuturesUnordered::new();
-        for watched in leaders {
-            let before = seen.get(&watched.leader).cloned().unwrap_or_default();
-            let arrivals = &proxy.arrivals;
-            let session = &*session;
-            waits.push(async move {
-                (watched.leader, arrivals.wait(session, watched.clone(), &before).await)
-            });
+    /// One round. Without `first`, it begins at a random leader, so that no partition is left behind.
+    async fn ask_all(&mut self, topic: &Topic, first: Option<i32>) {
+        let Worker { proxy, session, group, .. } = self.worker.clone();
+        self.round = Round::default();
+        let serves_jobs = proxy.cluster.serves_jobs().await;
+        if serves_jobs
+            && let Err(error) = proxy.queues.open.ensure(&session.client, &group, topic).await
+        {
+            return self.round.fail(error);
         }
 
-        // The next round covers all leaders that have news by now.
-        let Some(news) = waits.ready_chunks(leaders.len().max(1)).next().await else {
-            return std::future::pending().await;
-        };
-        seen.extend(news.into_iter().filter_map(|(leader, ends)| Some((leader, ends?))));
+        let mut leaders = LedPartitions::of(topic);
+        let first = leaders.iter().position(|led| Some(led.leader) == first);
+        let random = || proxy.env.rng.below(leaders.len().max(1) as u64) as usize;
+        let first = first.unwrap_or_else(random);
+        leaders.rotate_left(first);
+
+        for led in leaders {
+            if self.demand.max_records > 0 && self.asked.insert(led.leader) {
+                let leader = led.leader;
+                let question = ask(self.worker.clone(), led, self.demand, serves_jobs);
+                self.questions.push(tokio::spawn(question));
+                let _ = timeout(LEADER_TIMEOUT, self.answer_of(leader)).await;
+            }
+        }
+        if self.round.needs_opening {
+            proxy.queues.open.forget(&group, topic);
+        }
+    }
+
+    async fn answer_of(&mut self, leader: i32) {
+        while self.asked.contains(&leader) && !self.questions.is_empty() {
+            self.next_answer().await;
+        }
+    }
+
+    async fn next_answer(&mut self) {
+        let Some(Ok((leader, mut taken))) = self.questions.next().await else { return };
+        self.asked.remove(&leader);
+        self.round.needs_opening |= taken.needs_opening;
+        match taken.failure.take() {
+            Some(error) => self.round.fail(error),
+            None => self.round.has_answer = true,
+        }
+
+        // A late answer can have more than the request still needs.
+        let records = taken.jobs.len() as i32;
+        if !(1..=self.demand.max_records).contains(&records) {
+            return;
+        }
+        let bytes: usize = taken.jobs.iter().map(|job| job.consumed.memory_bytes()).sum();
+        self.demand.max_bytes = self.demand.max_bytes.saturating_sub(bytes);
+        self.demand.follows_other_records = true;
+        let is_complete = taken.is_complete || self.demand.max_bytes == 0;
+        self.demand.max_records = if is_complete { 0 } else { self.demand.max_records - records };
+        self.taken.push(taken);
     }
 }
 
-impl<'r> Job<'r> {
-    async fn new(
-        view: &View,
-        delivery: &'r Delivery,
-        receipt: Receipt,
-        lock_duration_ms: u64,
-    ) -> Self {
-        let (record, error) = match view.show(&delivery.consumed).await {
-            Ok(record) => (record, None),
-            Err(error) => (view.show_as_base64(&delivery.consumed), Some(error)),
-        };
-        Self {
-            record,
-            receipt,
-            delivery_count: delivery.delivery_count,
-            lock_duration_ms,
-            error_code: error.as_ref().map(|error| error.error_code),
-            error: error.map(|error| error.message),
+impl Round {
+    /// Keeps the failure that is most important for the worker.
+    fn fail(&mut self, error: ApiError) {
+        if self.failure.as_ref().is_none_or(|known| known.error_code == code::UNAVAILABLE) {
+            self.failure = Some(error);
+        }
+    }
+
+    /// The result of a request without jobs. An outage counts only if no leader has answered.
+    fn into_result(self) -> Result<()> {
+        match self.failure {
+            Some(error) if !self.has_answer || error.error_code != code::UNAVAILABLE => Err(error),
+            None if !self.has_answer => {
+                Err(ApiError::new(code::UNAVAILABLE, "No partition of the topic has a leader."))
+            }
+            _ => Ok(()),
         }
     }
 }
 
-fn by_leader(topic: &Topic) -> Vec<Watched> {
-    let mut led: BTreeMap<i32, Vec<_>> = BTreeMap::new();
-    for partition in &topic.partitions {
-        if let Some(leader) = partition.leader {
-            let name = PartitionName::new(Arc::clone(&topic.name), partition.index);
-            led.entry(leader).or_default().push((name, topic.id));
-        }
-    }
-    led.into_iter()
-        .map(|(leader, partitions)| Watched { leader, partitions: partitions.into() })
-        .collect()
+async fn ask(
+    worker: Worker,
+    led: LedPartitions,
+    demand: Demand,
+    serves_jobs: bool,
+) -> (i32, Taken) {
+    let unsent = Unsent::new(worker.clone());
+    let result = if serves_jobs {
+        jobs::take(&worker, &led, demand).await
+    } else {
+        before_upgrade::take(&worker, &led, demand.max_records).await
+    };
+    let taken = result.unwrap_or_else(|error| Taken { failure: Some(error), ..Taken::default() });
+    (led.leader, unsent.guard(taken))
 }
 
-fn memory_bytes(taken: &[Taken]) -> usize {
-    taken
-        .iter()
-        .flat_map(|one| &one.jobs)
-        .map(|(delivery, _)| delivery.consumed.memory_bytes())
-        .sum()
+/// Completes when the next round is due, with a turn if a leader has woken the request.
+async fn next_turn(worker: &Worker, topic: &Topic, pause: Duration) -> Option<Turn> {
+    if !worker.proxy.cluster.serves_jobs().await {
+        sleep(RETRY_PAUSE).await;
+        return None;
+    }
+    if !pause.is_zero() {
+        sleep(pause).await;
+    }
+
+    let connections = worker.session.queues.of_group(&worker.session.client, &worker.group);
+    timeout(ROUND_INTERVAL_MAX, connections.wait_for_jobs(&LedPartitions::of(topic))).await.ok()
 }

@@ -1,217 +1,233 @@
-//! Accepts, releases, rejects or renews records by their receipts, at the nodes that hold their locks.
+//! Accepts, releases, rejects or renews records by their receipts, at the leaders that have their locks.
 
 use std::{collections::BTreeSet, sync::Arc, time::Duration};
 
 use axum::{
-    Json,
-    extract::{Path, Request, State},
-    http::{Method, StatusCode, header::RETRY_AFTER},
-    response::{IntoResponse, Response},
+    body::Body,
+    extract::{FromRequestParts, Path},
+    http::request::Parts,
 };
-use chronik_client::Outcome;
+use chronik_client::{
+    Error, Topics,
+    jobs::{self, RECEIPTS_MAX, Settlement},
+};
+use chronik_security::acl::Operation;
+use chronik_types::ErrorCode;
 use futures_util::future::join_all;
-use serde::{Deserialize, Serialize};
+use serde::{Deserialize, Serialize, de::DeserializeOwned};
+use utoipa::ToSchema;
 
-use super::receipt::Receipt;
+use super::{
+    before_upgrade,
+    receipt::Receipt,
+    unconfirmed::{Unconfirmed, unknown_outcome},
+};
 use crate::{
-    Proxy, body, delivery,
+    Proxy, body,
     error::{ApiError, Result, code},
-    forward::{self, Forwarded, Outgoing, Unanswered},
+    forward::Forwarded,
     sessions::Session,
+    text::Text,
 };
 
-const RECEIPTS_MAX: usize = 1_000;
-/// The time for the answer of another node.
-const FORWARD_TIMEOUT: Duration = Duration::from_secs(30);
-const STALE: &str = "A receipt in `stale` is no longer valid: it was used already, or its lock has ended and the record can be \
-                     delivered again.";
+/// As at SQS.
+const DELAY_MAX: Duration = Duration::from_hours(12);
 
-#[derive(Clone, Copy, PartialEq, Eq)]
-pub(super) enum Action {
-    Accept,
-    Release,
-    Reject,
-    Renew,
-}
-
-#[derive(Serialize, Deserialize)]
+/// The receipts of jobs; at most 1,000.
+#[derive(Serialize, Deserialize, ToSchema)]
 #[serde(deny_unknown_fields)]
-struct Receipts {
+pub(super) struct Receipts {
+    #[schema(value_type = Vec<String>)]
+    pub receipts: BTreeSet<Receipt>,
+}
+
+/// Jobs whose attempt has failed; at most 1,000.
+#[derive(Deserialize, ToSchema)]
+#[serde(deny_unknown_fields)]
+struct Release {
+    #[schema(value_type = Vec<String>)]
     receipts: BTreeSet<Receipt>,
+    /// The time before the next attempt, up to 12 hours. It replaces the retry delay of the group.
+    delay_ms: Option<u64>,
+    /// For a later dead letter, which gets its first 1,024 bytes.
+    #[schema(value_type = Option<String>)]
+    reason: Option<Text>,
 }
 
-/// The receipts without a confirmed effect. All others of the request have had theirs.
-#[derive(Default, Serialize, Deserialize)]
-pub(super) struct Unconfirmed {
-    /// The cause of a failed receipt, or else that of a stale one.
-    #[serde(flatten)]
-    error: Option<ApiError>,
-    #[serde(default)]
-    stale: Vec<Receipt>,
-    /// The client can send these again.
-    #[serde(default)]
-    failed: Vec<Receipt>,
+/// Jobs that are given up; at most 1,000.
+#[derive(Deserialize, ToSchema)]
+#[serde(deny_unknown_fields)]
+struct Rejection {
+    #[schema(value_type = Vec<String>)]
+    receipts: BTreeSet<Receipt>,
+    /// For the dead letter, which gets its first 1,024 bytes.
+    #[schema(value_type = Option<String>)]
+    reason: Option<Text>,
 }
 
-/// One request.
-struct Settlement {
-    proxy: Arc<Proxy>,
-    session: Session,
+/// A caller who may read a group.
+#[derive(Clone)]
+pub(super) struct Worker {
+    pub proxy: Arc<Proxy>,
+    pub session: Session,
+    pub group: Arc<str>,
+    /// Whether another node has passed the request on.
+    pub is_forwarded: bool,
+}
+
+#[derive(Deserialize)]
+struct GroupPath {
     group: String,
-    action: Action,
-    /// Its path, which another node gets too.
-    path: String,
 }
 
-impl Action {
-    pub const ALL: [Self; 4] = [Self::Accept, Self::Release, Self::Reject, Self::Renew];
+impl FromRequestParts<Arc<Proxy>> for Worker {
+    type Rejection = ApiError;
 
-    pub fn name(self) -> &'static str {
-        match self {
-            Self::Accept => "accept",
-            Self::Release => "release",
-            Self::Reject => "reject",
-            Self::Renew => "renew",
+    async fn from_request_parts(parts: &mut Parts, proxy: &Arc<Proxy>) -> Result<Self> {
+        let session = Session::from_request_parts(parts, proxy).await?;
+        let path = Path::from_request_parts(parts, proxy).await;
+        let Path(GroupPath { group }) =
+            path.map_err(|error| ApiError::bad_request(error.body_text()))?;
+        session.require_on_group(Operation::Read, &group).await?;
+
+        let is_forwarded = parts.extensions.get::<Forwarded>().is_some();
+        Ok(Self { proxy: Arc::clone(proxy), session, group: group.into(), is_forwarded })
+    }
+}
+
+/// Marks records as done.
+#[utoipa::path(
+    post, path = "/queues/{group}/accept", operation_id = "accept",
+    request_body = Receipts,
+    responses((status = NO_CONTENT), (status = "default", body = Unconfirmed))
+)]
+pub(super) async fn accept(worker: Worker, body: Body) -> Result<Unconfirmed> {
+    let Receipts { receipts } = worker.read(body).await?;
+    worker.settle(receipts, &Settlement::Accept).await
+}
+
+/// Returns records for another attempt.
+#[utoipa::path(
+    post, path = "/queues/{group}/release", operation_id = "release",
+    request_body = Release,
+    responses((status = NO_CONTENT), (status = "default", body = Unconfirmed))
+)]
+pub(super) async fn release(worker: Worker, body: Body) -> Result<Unconfirmed> {
+    let Release { receipts, delay_ms, reason } = worker.read(body).await?;
+    let delay = delay_ms.map(Duration::from_millis);
+    if delay > Some(DELAY_MAX) {
+        let text = format!("`delay_ms` is at most {}, which is 12 hours.", DELAY_MAX.as_millis());
+        return Err(ApiError::bad_request(text));
+    }
+    let reason = reason.map(|Text(text)| text);
+    worker.settle(receipts, &Settlement::Release { delay, reason }).await
+}
+
+/// Gives up records, which become dead letters if the group has a topic for those.
+#[utoipa::path(
+    post, path = "/queues/{group}/reject", operation_id = "reject",
+    request_body = Rejection,
+    responses((status = NO_CONTENT), (status = "default", body = Unconfirmed))
+)]
+pub(super) async fn reject(worker: Worker, body: Body) -> Result<Unconfirmed> {
+    let Rejection { receipts, reason } = worker.read(body).await?;
+    let reason = reason.map(|Text(text)| text);
+    worker.settle(receipts, &Settlement::Reject { reason }).await
+}
+
+/// Starts the locks of records again.
+#[utoipa::path(
+    post, path = "/queues/{group}/renew", operation_id = "renew",
+    request_body = Receipts,
+    responses((status = NO_CONTENT), (status = "default", body = Unconfirmed))
+)]
+pub(super) async fn renew(worker: Worker, body: Body) -> Result<Unconfirmed> {
+    let Receipts { receipts } = worker.read(body).await?;
+    worker.settle(receipts, &Settlement::Renew).await
+}
+
+impl Worker {
+    async fn read<T: DeserializeOwned>(&self, body: Body) -> Result<T> {
+        body::read_object(&self.proxy, body, body::LIST_BYTES_MAX).await
+    }
+
+    /// An error means that no receipt was used.
+    pub async fn settle(
+        &self,
+        receipts: BTreeSet<Receipt>,
+        settlement: &Settlement,
+    ) -> Result<Unconfirmed> {
+        if receipts.len() > RECEIPTS_MAX {
+            let text = format!("A request has at most {RECEIPTS_MAX} receipts.");
+            return Err(ApiError::new(code::TOO_LARGE, text));
         }
-    }
 
-    pub fn outcome(self) -> Option<Outcome> {
-        match self {
-            Self::Accept => Some(Outcome::Accept),
-            Self::Release => Some(Outcome::Release),
-            Self::Reject => Some(Outcome::Reject),
-            Self::Renew => None,
+        // Both lists are sorted by node.
+        let mut of_leaders = Vec::new();
+        let mut of_sessions = Vec::new();
+        for receipt in receipts {
+            match receipt {
+                Receipt::OfLeader(receipt) => of_leaders.push(receipt),
+                Receipt::OfSession(receipt) => of_sessions.push(receipt),
+            }
         }
-    }
-}
+        let mut unconfirmed = Unconfirmed::default();
+        if !of_sessions.is_empty() {
+            unconfirmed = before_upgrade::settle(self, &of_sessions, settlement).await?;
+        }
 
-pub(super) async fn receipts(
-    action: Action,
-    State(proxy): State<Arc<Proxy>>,
-    session: Session,
-    Path(group): Path<String>,
-    request: Request,
-) -> Result<Unconfirmed> {
-    let (head, body) = request.into_parts();
-    let Receipts { receipts } = body::read_object(&proxy, body).await?;
-    if receipts.len() > RECEIPTS_MAX {
-        return Err(ApiError::new(
-            code::TOO_LARGE,
-            format!("A request has at most {RECEIPTS_MAX} receipts."),
-        ));
+        let mut requests = Vec::new();
+        for of_leader in of_leaders.chunk_by(|a, b| a.leader == b.leader) {
+            requests.push(self.at_leader(of_leader, settlement));
+        }
+        unconfirmed.add(Unconfirmed::of_all(join_all(requests).await));
+        Ok(unconfirmed)
     }
 
-    let is_forwarded = head.extensions.get::<Forwarded>().is_some();
-    let needs_others =
-        !is_forwarded && receipts.iter().any(|receipt| receipt.node != proxy.node_id);
-    let others =
-        if needs_others { forward::other_nodes(&proxy, &session).await? } else { Vec::new() };
+    async fn at_leader(&self, receipts: &[jobs::Receipt], settlement: &Settlement) -> Unconfirmed {
+        let mut unconfirmed = Unconfirmed::default();
+        let Some(leader) = receipts.first().map(|first| first.leader) else { return unconfirmed };
+        let connections = self.session.queues.of_group(&self.session.client, &self.group);
+        let settled = connections.settling.settle_jobs(&self.group, leader, receipts, settlement);
+        let results = match settled.await {
+            Ok(results) => results,
+            Err(error) => return self.unanswered(leader, receipts, error).await,
+        };
 
-    // Their order is by node, and then by session.
-    let receipts = Vec::from_iter(receipts);
-    let settlement = Settlement { proxy, session, group, action, path: head.uri.path().to_owned() };
-    let mut of_nodes = Vec::new();
-    for of_node in receipts.chunk_by(|a, b| a.node == b.node) {
-        of_nodes.push(settlement.at_node(of_node, &others));
-    }
-    Ok(Unconfirmed::of_all(join_all(of_nodes).await))
-}
-
-impl Settlement {
-    /// The locks of a node that has left the cluster have ended with its connections.
-    async fn at_node(&self, receipts: &[Receipt], others: &[i32]) -> Unconfirmed {
-        match receipts.first().map(|first| first.node) {
-            Some(node) if node == self.proxy.node_id => {
-                let mut of_sessions = Vec::new();
-                for of_session in receipts.chunk_by(|a, b| a.session == b.session) {
-                    of_sessions.push(self.in_session(of_session.to_vec()));
+        for (receipt, result) in receipts.iter().zip(results) {
+            let Err(rejection) = result else { continue };
+            unconfirmed.add(match rejection.code {
+                ErrorCode::InvalidRecordState => {
+                    Unconfirmed::stale(vec![*receipt]).because(rejection)
                 }
-                Unconfirmed::of_all(join_all(of_sessions).await)
-            }
-            Some(node) if others.contains(&node) => {
-                self.at_other_node(receipts.to_vec(), node).await
-            }
-            _ => Unconfirmed::stale(receipts.to_vec()),
+                ErrorCode::TopicAuthorizationFailed => Unconfirmed::failed(
+                    vec![*receipt],
+                    rejection.about("the topic of a receipt").into(),
+                ),
+                _ => Unconfirmed::failed(vec![*receipt], unknown_outcome(rejection)),
+            });
         }
+        unconfirmed
     }
 
-    async fn in_session(&self, receipts: Vec<Receipt>) -> Unconfirmed {
-        let principal = &self.session.caller.principal;
-        let find = |first: &Receipt| {
-            self.proxy.queues.session_with_id(first.session, principal, &self.group)
-        };
-        match receipts.first().and_then(find) {
-            Some(session) => session.settle(receipts, self.action).await,
-            None => Unconfirmed::stale(receipts),
+    /// The locks of a broker that has left the cluster have ended with its leadership.
+    async fn unanswered(
+        &self,
+        leader: i32,
+        receipts: &[jobs::Receipt],
+        error: Error,
+    ) -> Unconfirmed {
+        if error.code().is_some() {
+            return Unconfirmed::failed(receipts.to_vec(), error.into());
         }
-    }
 
-    async fn at_other_node(&self, receipts: Vec<Receipt>, node: i32) -> Unconfirmed {
-        let body = body::to_json(&Receipts { receipts: receipts.iter().copied().collect() });
-        let request = Outgoing::new(&Method::POST, self.path.clone(), body.into(), FORWARD_TIMEOUT);
-        let response = match request.send(&self.proxy, &self.session, node).await {
-            Ok(response) if response.status().is_success() => return Unconfirmed::default(),
-            Ok(response) => response,
-            Err(Unanswered::NoProxy) => return Unconfirmed::stale(receipts),
-            Err(Unanswered::Unreachable(error) | Unanswered::Interrupted(error)) => {
-                return Unconfirmed::failed(receipts, error);
-            }
-        };
-
-        // An error without receipts is about the whole request.
-        let answer: Unconfirmed =
-            serde_json::from_slice(&delivery::whole(response.into_body()).await)
-                .unwrap_or_default();
-        if answer.stale.is_empty() && answer.failed.is_empty() {
-            let unreadable = || {
-                ApiError::new(
-                    code::UNAVAILABLE,
-                    format!("The answer of node {node} is not readable."),
-                )
-            };
-            return Unconfirmed::failed(receipts, answer.error.unwrap_or_else(unreadable));
+        let metadata = self.session.client.metadata(Topics::None).await;
+        let has_left = metadata.is_ok_and(|known| known.brokers.iter().all(|one| one.id != leader));
+        let is_unsent = matches!(error, Error::Advertised { .. });
+        if has_left && is_unsent {
+            let cause = format!("Broker {leader} has left the cluster.");
+            return Unconfirmed::stale(receipts.to_vec()).because(cause);
         }
-        answer
-    }
-}
-
-impl Unconfirmed {
-    pub fn stale(receipts: Vec<Receipt>) -> Self {
-        let error = (!receipts.is_empty()).then(|| ApiError::new(code::STALE_RECEIPT, STALE));
-        Self { error, stale: receipts, failed: Vec::new() }
-    }
-
-    /// Adds what the broker has said about stale receipts.
-    pub fn because(self, cause: chronik_client::Error) -> Self {
-        Self {
-            error: Some(ApiError::new(code::STALE_RECEIPT, format!("{STALE} The cause: {cause}"))),
-            ..self
-        }
-    }
-
-    pub fn failed(receipts: Vec<Receipt>, error: ApiError) -> Self {
-        Self { error: Some(error), stale: Vec::new(), failed: receipts }
-    }
-
-    pub fn add(&mut self, other: Self) {
-        if self.failed.is_empty() && other.error.is_some() {
-            self.error = other.error;
-        }
-        self.stale.extend(other.stale);
-        self.failed.extend(other.failed);
-    }
-
-    fn of_all(parts: Vec<Self>) -> Self {
-        let mut all = Self::default();
-        parts.into_iter().for_each(|part| all.add(part));
-        all
-    }
-}
-
-impl IntoResponse for Unconfirmed {
-    fn into_response(self) -> Response {
-        let Some(error) = &self.error else { return StatusCode::NO_CONTENT.into_response() };
-        let retry = error.is_temporary().then_some([(RETRY_AFTER, "1")]);
-        (error.status(), retry, Json(&self)).into_response()
+        Unconfirmed::failed(receipts.to_vec(), unknown_outcome(error))
     }
 }

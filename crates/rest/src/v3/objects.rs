@@ -71,7 +71,7 @@ impl Objects {
         loop {
             let end = self.rest.iter().position(|byte| nesting.closes_with(*byte));
             let part = self.rest.split_to(end.map_or(self.rest.len(), |last| last + 1));
-            body::check_length(object.len() + part.len())?;
+            body::check_length(object.len() + part.len(), body::BYTES_MAX)?;
             reservation.grow(part.len() * body::COPIES)?;
             object.extend_from_slice(&part);
             if end.is_some() {

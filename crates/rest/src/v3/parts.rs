@@ -7,32 +7,39 @@ use chronik_admin::schemas::{Part, Version};
 use chronik_schema::Format as Language;
 use serde::{Deserialize, Serialize};
 use serde_json::value::RawValue;
+use utoipa::ToSchema;
 
 use crate::{
     Proxy,
     error::{ApiError, Result, code},
-    format::{Format, text_of},
+    format::Format,
     memory::Reservation,
     schemas::{Choice, Converted, SchemaText, Writer},
     sessions::Session,
+    text::text_of,
     write::Decoded,
 };
 
-#[derive(Deserialize)]
+/// Without a type or a schema, the latest schema of TOPIC-key or TOPIC-value applies.
+#[derive(Deserialize, ToSchema)]
 #[serde(deny_unknown_fields)]
+#[schema(as = NewDataV3)]
 pub(super) struct NewPart<'b> {
     #[serde(rename = "type")]
     kind: Option<Kind>,
     subject: Option<String>,
+    #[schema(value_type = Option<String>)]
     schema: Option<SchemaText>,
     schema_id: Option<i32>,
     schema_version: Option<i32>,
     #[serde(borrow)]
+    #[schema(value_type = Option<Value>)]
     data: Option<&'b RawValue>,
 }
 
-#[derive(Clone, Copy, Deserialize, Serialize)]
+#[derive(Clone, Copy, Deserialize, Serialize, ToSchema)]
 #[serde(rename_all = "UPPERCASE")]
+#[schema(as = DataTypeV3)]
 enum Kind {
     Binary,
     Json,
@@ -54,7 +61,8 @@ enum Content {
     WithSchema(Box<Converted>),
 }
 
-#[derive(Default, Serialize)]
+#[derive(Default, Serialize, ToSchema)]
+#[schema(as = StoredDataV3)]
 pub(super) struct StoredPart {
     #[serde(rename = "type", skip_serializing_if = "Option::is_none")]
     kind: Option<Kind>,
@@ -139,15 +147,23 @@ impl NewPart<'_> {
         match self.kind {
             Some(Kind::Binary) => Format::Binary.encode(data),
             Some(Kind::Json) => Format::Json.encode(data),
-            Some(Kind::String) => text_of(data).map(Bytes::from),
+            Some(Kind::String) => Ok(text_of(data)?.into()),
             Some(Kind::Avro | Kind::Protobuf | Kind::JsonSchema) | None => {
-                Ok(data.get().to_owned().into())
+                Format::Avro.encode(data)
             }
         }
     }
 }
 
 impl Prepared {
+    /// `None` without a schema.
+    pub fn converted(&self) -> Option<&Converted> {
+        match &self.content {
+            Content::Plain(_) => None,
+            Content::WithSchema(converted) => Some(converted),
+        }
+    }
+
     /// Gives the record its final bytes, and describes them.
     pub async fn finish(self, session: &Session, decoded: &mut Decoded) -> Result<StoredPart> {
         let stored = match self.content {

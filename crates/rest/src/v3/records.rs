@@ -1,6 +1,6 @@
 //! Writes of version 3: a body has any number of records, and each gets a line as soon as it is stored.
 
-use std::{convert::Infallible, sync::Arc, time::Duration};
+use std::{convert::Infallible, slice, sync::Arc, time::Duration};
 
 use axum::{
     Json,
@@ -15,21 +15,23 @@ use axum::{
 use bytes::Bytes;
 use chronik_admin::schemas::Part;
 use chronik_client::Record;
+use chronik_security::acl::Operation;
 use chronik_types::Timestamp;
 use futures_util::stream::{self, StreamExt as _};
 use serde::{Deserialize, Serialize};
 use tokio::time::timeout;
+use utoipa::ToSchema;
 
 use super::{
     check_cluster, in_v3,
     objects::Objects,
-    parts::{NewPart, StoredPart},
+    parts::{NewPart, Prepared, StoredPart},
     require_json,
 };
 use crate::{
     Proxy, body,
     error::{ApiError, Result},
-    format::Header,
+    format::{Header, HeaderV3},
     memory::Reservation,
     sessions::Session,
     write::{Decoded, Destination, decode_headers},
@@ -38,19 +40,21 @@ use crate::{
 /// A body that pauses for this time is a stream, whose client waits for the response.
 const STREAM_PAUSE: Duration = Duration::from_millis(500);
 
-#[derive(Deserialize)]
+#[derive(Deserialize, ToSchema)]
 #[serde(deny_unknown_fields)]
+#[schema(as = NewRecordV3)]
 struct NewRecord<'b> {
     partition_id: Option<i32>,
     /// RFC 3339.
     timestamp: Option<String>,
-    headers: Option<Vec<Header>>,
+    headers: Option<Vec<HeaderV3>>,
     #[serde(borrow)]
     key: Option<NewPart<'b>>,
     value: Option<NewPart<'b>>,
 }
 
-#[derive(Serialize)]
+#[derive(Serialize, ToSchema)]
+#[schema(as = StoredRecordV3)]
 struct Stored {
     error_code: u16,
     cluster_id: String,
@@ -80,6 +84,15 @@ struct Upload {
     has_ended: bool,
 }
 
+/// Writes one record, or a stream of records.
+///
+/// A body can have several objects in a row. Each then gets one line of the response, with the stored record or an Error,
+/// and the status is always 200.
+#[utoipa::path(
+    post, path = "/v3/clusters/{cluster}/topics/{topic}/records", operation_id = "writeRecordV3",
+    request_body = NewRecord,
+    responses((status = OK, body = Stored))
+)]
 pub(crate) async fn write(
     State(proxy): State<Arc<Proxy>>,
     session: Session,
@@ -89,6 +102,7 @@ pub(crate) async fn write(
 ) -> Result<Response> {
     require_json(&headers)?;
     check_cluster(&session, &cluster_id).await?;
+    session.require_on_topic(Operation::Write, &topic).await?;
     let body = if headers.contains_key(CONTENT_LENGTH) { whole(&proxy, body).await? } else { body };
     let objects = Objects::new(body);
     let mut upload = Upload { proxy, session, cluster_id, topic, objects, has_ended: false };
@@ -115,7 +129,7 @@ pub(crate) async fn write(
 /// Reads a body before the response begins. nginx sends no more of it after that.
 async fn whole(proxy: &Proxy, body: Body) -> Result<Body> {
     let mut reservation = proxy.memory.reservation();
-    let bytes = body::read(body, &mut reservation).await?;
+    let bytes = body::read(body, body::BYTES_MAX, &mut reservation).await?;
     Ok(reservation.attach(bytes).into())
 }
 
@@ -165,9 +179,10 @@ impl Upload {
             Some(text) => parse_time(text)?,
             None => self.proxy.env.clock.wall(),
         };
+        let headers = new.headers.into_iter().flatten().map(Header::from);
         let record =
-            Record { timestamp, key: None, value: None, headers: decode_headers(new.headers)? };
-        let mut decoded = Decoded { record, partition: new.partition_id };
+            Record { timestamp, key: None, value: None, headers: decode_headers(headers)? };
+        let mut decoded = Decoded { record, partition: new.partition_id, has_exact_key: false };
 
         let Self { proxy, session, topic, .. } = &*self;
         let mut prepared = Vec::new();
@@ -178,8 +193,15 @@ impl Upload {
             );
         }
 
-        // A record for a topic that its caller cannot use registers no schema.
+        // A record that is refused here registers no schema.
         let mut destination = Destination::open(proxy, session, topic).await.map_err(in_v3)?;
+        let converted = Vec::from_iter(prepared.iter().filter_map(Prepared::converted));
+        converted.iter().for_each(|one| one.frame(slice::from_mut(&mut decoded)));
+        destination.check(&decoded)?;
+        if let [key, value] = converted[..] {
+            key.check_pair(value, session).await?;
+        }
+
         let mut stored_key = None;
         let mut stored_value = None;
         for one in prepared {
@@ -188,7 +210,8 @@ impl Upload {
         }
 
         let placed = destination.place(decoded)?;
-        let outcome = self.session.producers.write(std::slice::from_ref(&placed)).await?.pop();
+        let outcome =
+            session.producers.write(proxy, slice::from_ref(&placed), &reservation).await?.pop();
         let (partition, _) = placed;
 
         let outcome = outcome

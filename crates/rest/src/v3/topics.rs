@@ -12,8 +12,10 @@ use chronik_admin::{
     settings::{self, Target},
     topics::{self, NewTopic},
 };
+use chronik_security::acl;
 use serde::{Deserialize, Serialize, de::DeserializeOwned};
-use serde_json::{Value, json, value::RawValue};
+use serde_json::value::RawValue;
+use utoipa::ToSchema;
 
 use super::{check_cluster, cluster_id, in_v3, require_json};
 use crate::{
@@ -22,8 +24,9 @@ use crate::{
     sessions::Session,
 };
 
-#[derive(Deserialize)]
+#[derive(Deserialize, ToSchema)]
 #[serde(deny_unknown_fields)]
+#[schema(as = NewTopic)]
 struct Creation {
     topic_name: String,
     partitions_count: Option<i32>,
@@ -34,10 +37,13 @@ struct Creation {
     validate_only: bool,
 }
 
-#[derive(Deserialize)]
+#[derive(Deserialize, ToSchema)]
 #[serde(deny_unknown_fields)]
+#[schema(as = ConfigEntry)]
 struct Setting {
     name: String,
+    /// A string, a number or a boolean.
+    #[schema(value_type = Value)]
     value: SettingValue,
 }
 
@@ -62,30 +68,36 @@ impl TryFrom<Box<RawValue>> for SettingValue {
     }
 }
 
-#[derive(Deserialize)]
+#[derive(Deserialize, ToSchema)]
 #[serde(deny_unknown_fields)]
+#[schema(as = ConfigChanges)]
 struct Alteration {
     data: Vec<Change>,
     #[serde(default)]
     validate_only: bool,
 }
 
-#[derive(Deserialize)]
+#[derive(Deserialize, ToSchema)]
 #[serde(deny_unknown_fields)]
+#[schema(as = ConfigChange)]
 struct Change {
     name: String,
+    /// A string, a number or a boolean. It is required, unless the operation is DELETE.
+    #[schema(value_type = Option<Value>)]
     value: Option<SettingValue>,
     operation: Option<Operation>,
 }
 
-#[derive(Deserialize)]
+#[derive(Deserialize, ToSchema)]
 #[serde(rename_all = "UPPERCASE")]
+#[schema(as = ConfigOperation)]
 enum Operation {
     Set,
     Delete,
 }
 
-#[derive(Serialize)]
+#[derive(Serialize, ToSchema)]
+#[schema(as = TopicV3)]
 pub(crate) struct ShownTopic {
     kind: &'static str,
     cluster_id: String,
@@ -95,19 +107,42 @@ pub(crate) struct ShownTopic {
     partitions_count: usize,
 }
 
+#[derive(Serialize, ToSchema)]
+pub(crate) struct ClusterList {
+    kind: &'static str,
+    data: Vec<Cluster>,
+}
+
+#[derive(Serialize, ToSchema)]
+struct Cluster {
+    kind: &'static str,
+    cluster_id: String,
+}
+
 const TOPIC_KIND: &str = "KafkaTopic";
 
 async fn read<T: DeserializeOwned>(proxy: &Proxy, headers: &HeaderMap, body: Body) -> Result<T> {
-    let bytes = body::read(body, &mut proxy.memory.reservation()).await?;
+    let bytes = body::read(body, body::SETTINGS_BYTES_MAX, &mut proxy.memory.reservation()).await?;
     require_json(headers)?;
     body::parse(&bytes)
 }
 
-pub(crate) async fn clusters(session: Session) -> Result<Json<Value>> {
-    let cluster = json!({"kind": "KafkaCluster", "cluster_id": cluster_id(&session).await?});
-    Ok(Json(json!({"kind": "KafkaClusterList", "data": [cluster]})))
+/// Gets the ID of the cluster.
+#[utoipa::path(
+    get, path = "/v3/clusters", operation_id = "listClusters",
+    responses((status = OK, body = ClusterList))
+)]
+pub(crate) async fn clusters(session: Session) -> Result<Json<ClusterList>> {
+    let cluster = Cluster { kind: "KafkaCluster", cluster_id: cluster_id(&session).await? };
+    Ok(Json(ClusterList { kind: "KafkaClusterList", data: vec![cluster] }))
 }
 
+/// Creates a topic. With `validate_only`, it only checks that, and the status is 200.
+#[utoipa::path(
+    post, path = "/v3/clusters/{cluster}/topics", operation_id = "createTopic",
+    request_body = Creation,
+    responses((status = CREATED, body = ShownTopic), (status = OK, body = ShownTopic))
+)]
 pub(crate) async fn create(
     State(proxy): State<Arc<Proxy>>,
     session: Session,
@@ -148,6 +183,11 @@ pub(crate) async fn create(
     Ok((if creation.validate_only { StatusCode::OK } else { StatusCode::CREATED }, Json(shown)))
 }
 
+/// Describes a topic.
+#[utoipa::path(
+    get, path = "/v3/clusters/{cluster}/topics/{topic}", operation_id = "describeTopic",
+    responses((status = OK, body = ShownTopic))
+)]
 pub(crate) async fn describe(
     session: Session,
     Path((cluster_id, name)): Path<(String, String)>,
@@ -164,6 +204,11 @@ pub(crate) async fn describe(
     }))
 }
 
+/// Deletes a topic.
+#[utoipa::path(
+    delete, path = "/v3/clusters/{cluster}/topics/{topic}", operation_id = "deleteTopic",
+    responses((status = NO_CONTENT))
+)]
 pub(crate) async fn delete(
     session: Session,
     Path((cluster_id, name)): Path<(String, String)>,
@@ -175,6 +220,12 @@ pub(crate) async fn delete(
     Ok(StatusCode::NO_CONTENT)
 }
 
+/// Changes settings of a topic.
+#[utoipa::path(
+    post, path = "/v3/clusters/{cluster}/topics/{topic}/configs:alter", operation_id = "alterTopicConfigs",
+    request_body = Alteration,
+    responses((status = NO_CONTENT))
+)]
 pub(crate) async fn alter(
     State(proxy): State<Arc<Proxy>>,
     session: Session,
@@ -182,6 +233,7 @@ pub(crate) async fn alter(
     headers: HeaderMap,
     body: Body,
 ) -> Result<StatusCode> {
+    session.require_on_topic(acl::Operation::AlterConfigs, &name).await?;
     let alteration: Alteration = read(&proxy, &headers, body).await?;
     check_cluster(&session, &cluster_id).await?;
 

@@ -1,7 +1,7 @@
 //! The consent to web pages of other origins, by `http.proxy.cors.origins`.
 
 use axum::{
-    http::{HeaderMap, HeaderValue, StatusCode, header},
+    http::{HeaderMap, HeaderValue, StatusCode, Uri, header},
     response::{IntoResponse, Response},
 };
 
@@ -22,6 +22,11 @@ impl Permission {
         }
         origins.iter().any(|listed| listed == "*").then_some(Self::Any)
     }
+}
+
+/// `None` for `*`.
+pub(super) fn host_of(origin: &str) -> Option<String> {
+    Some(origin.parse::<Uri>().ok()?.host()?.to_owned())
 }
 
 pub(super) fn preflight() -> Response {

@@ -1,9 +1,11 @@
 //! Logins, rights and web pages.
 
+use std::io::Write as _;
+
 use base64::{Engine as _, engine::general_purpose::STANDARD};
 use serde_json::json;
 
-use super::{Http, start};
+use super::{Http, Response, start};
 use crate::{identity_provider::IdentityProvider, wait::wait_for};
 
 const RECORD: &str = r#"{"records": [{"value": 1}]}"#;
@@ -58,6 +60,17 @@ fn use_a_group(ben: &Http, admin: &Http, administer: impl Fn(&str) -> String) {
     let receive = "POST /queues/q/topics/t/receive?timeout=30000";
     ben.refused(receive, "", 40301, "group q");
     ben.refused("POST /consumers/g", "", 40301, "Read on group g");
+    ben.refused("GET /queues/q/topics/t", "", 40301, "Describe on group q");
+    for route in
+        ["/consumers/g", "/consumers/g/instances/a/offsets", "/queues/q/accept", "/topics/secret"]
+    {
+        // The refusal does not wait for the body.
+        let mut connection = ben.connect();
+        let head =
+            format!("POST {route} HTTP/1.0\r\n{}Content-Length: 8000000\r\n\r\n", ben.headers);
+        connection.write_all(head.as_bytes()).unwrap();
+        assert_eq!(Response::read(connection).status, 403, "{route}");
+    }
     administer("acl grant ben read group:q");
     administer("acl grant ben read group:g");
 
@@ -95,7 +108,8 @@ fn only_the_pages_of_listed_origins_can_write() {
     const CONSENT: &str = "access-control-allow-origin: https://shop.example";
 
     other.refused("POST /topics/t", RECORD, 40301, "another origin");
-    http.with("Host: other.example").refused("GET /topics", "", 40301, "Host");
+    http.with("Host: other.example").refused("GET /topics", "", 40301, "cors.origins");
+    http.with("Host: shop.example").expect("GET /topics", "", 200);
     assert!(!other.send("GET /topics", "").head.contains("access-control-allow"));
 
     let preflight = shop.send("OPTIONS /topics/t", "");

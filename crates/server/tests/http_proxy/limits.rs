@@ -41,6 +41,7 @@ fn requests_need_a_finished_upgrade() {
     tokio::runtime::Runtime::new().unwrap().block_on(lower_the_level(&cluster));
     cluster.expect("doctor", 0, "the upgrade is not finished");
     http.refused("POST /topics/t", RECORD, 503, "finish-upgrade");
+    http.refused("GET /", "", 503, "finish-upgrade");
 
     cluster.run("cluster finish-upgrade --yes");
     wait_for(

@@ -8,18 +8,25 @@ use super::{Http, start, start_three, values};
 use crate::wait::{wait_for, wait_for_text};
 
 #[track_caller]
-fn receive(http: &Http, query: &str) -> Value {
+pub(super) fn receive(http: &Http, query: &str) -> Value {
     http.expect(&format!("POST /queues/q/topics/t/receive?{query}"), "", 200)
 }
 
 #[track_caller]
-fn settle(http: &Http, action: &str, jobs: &[&Value], status: u16) -> Value {
+pub(super) fn settle(http: &Http, action: &str, jobs: &[&Value], status: u16) -> Value {
     let receipts = Vec::from_iter(jobs.iter().map(|job| &job["receipt"]));
     http.expect(
         &format!("POST /queues/q/{action}"),
         &json!({"receipts": receipts}).to_string(),
         status,
     )
+}
+
+/// The jobs that are waiting, in flight and delayed.
+#[track_caller]
+pub(super) fn depth(http: &Http) -> [i64; 3] {
+    let counts = http.expect("GET /queues/q/topics/t", "", 200);
+    ["waiting", "in_flight", "delayed"].map(|state| counts[state].as_i64().unwrap())
 }
 
 #[test]
@@ -97,28 +104,108 @@ fn the_setting_of_a_group_decides_where_it_begins() {
 }
 
 #[test]
-fn any_node_has_each_job_and_takes_each_receipt() {
-    let (mut cluster, nodes) = start_three("queues");
-    cluster.run("topic create t -p 6 -r 3");
-    for node in &nodes {
-        assert_eq!(receive(node, "timeout=0"), json!([]));
+fn a_new_group_has_its_start_in_all_partitions() {
+    let (cluster, nodes) = start_three("queue-opening");
+    cluster.run("topic create t -p 3 -r 3");
+    nodes[0].write("t", 0..30, 3);
+
+    let first = receive(&nodes[0], "timeout=30000");
+    settle(&nodes[0], "accept", &[&first[0]], 204);
+    cluster.expect("group describe q", 0, "29 records behind");
+    assert_eq!(cluster.run("consume t --share q -n 29").lines().count(), 29);
+}
+
+#[test]
+fn a_release_has_a_delay_and_a_dead_letter_has_the_reason_and_the_headers() {
+    let (shell, http) = start("queue-reasons", &[]);
+    shell.run("chronik produce t -H trace=7 1");
+    shell.run("chronik topic create dlq.t -c errors.deadletterqueue.group.enable=true");
+    shell.run(
+        "chronik config set group/q errors.deadletterqueue.topic.name=dlq.t errors.deadletterqueue.copy.record.enable=true \
+         errors.deadletterqueue.copy.headers.enable=true",
+    );
+    let end = |action: &str, job: &Value, mut body: Value, status| {
+        body["receipts"] = json!([job["receipt"]]);
+        http.expect(&format!("POST /queues/q/{action}"), &body.to_string(), status);
+    };
+    assert_eq!(depth(&http), [1, 0, 0]);
+
+    let job = &receive(&http, "timeout=30000")[0];
+    assert_eq!(depth(&http), [0, 1, 0]);
+    end("release", job, json!({"delay_ms": 43_200_001}), 400);
+    end("accept", job, json!({"reason": "done"}), 422);
+    end("release", job, json!({"delay_ms": 50}), 204);
+
+    let job = &receive(&http, "timeout=30000")[0];
+    end("reject", job, json!({"reason": "no image"}), 204);
+    let headers = shell.run("chronik consume dlq.t --from start -n 1 -f '%h'");
+    assert!(headers.starts_with("trace=7,") && headers.ends_with("reason=no image"), "{headers}");
+
+    // A second letter of the replayed record has only its own description.
+    shell.run("chronik topic copy dlq.t --to-header __dlq.errors.topic -g replay");
+    let job = &receive(&http, "timeout=30000&details=true")[0];
+    assert_eq!(job["headers"][0], json!({"key": "trace", "value": "Nw=="}));
+    end("reject", job, json!({}), 204);
+    let headers = shell.run("chronik consume dlq.t --from 1 -n 1 -f '%h'");
+    assert!(
+        headers.matches("errors.offset").count() == 1 && !headers.contains("reason"),
+        "{headers}"
+    );
+
+    http.write("t", 2..4, 1);
+    end("release", &receive(&http, "timeout=30000")[0], json!({"delay_ms": 3_600_000}), 204);
+    wait_for("the letter is done", || depth(&http), |counts| *counts == [1, 0, 1]);
+    assert_eq!(values(&receive(&http, "max_records=5")), json!([3]));
+}
+
+#[test]
+fn one_long_job_does_not_stop_its_partition() {
+    let (_shell, http) = start("queue-window", &[]);
+    http.write("t", 0..5_001, 1);
+    let long = receive(&http, "timeout=30000");
+
+    let mut done = 0;
+    while done < 5_000 {
+        let jobs = receive(&http, "max_records=500&timeout=30000");
+        let jobs = Vec::from_iter(jobs.as_array().unwrap());
+        assert!(!jobs.is_empty(), "after {done} jobs");
+        settle(&http, "accept", &jobs, 204);
+        settle(&http, "renew", &[&long[0]], 204);
+        done += jobs.len();
     }
+    settle(&http, "accept", &[&long[0]], 204);
+    assert_eq!(depth(&http), [0, 0, 0]);
+}
 
-    // The group has assigned only a third of the partitions to each node.
-    nodes[0].write("t", 0..6, 6);
-    let jobs = [0, 0, 0, 0, 1, 2].map(|node| receive(&nodes[node], "timeout=30000")[0].clone());
-    settle(&nodes[1], "accept", &[&jobs[0], &jobs[4], &jobs[5]], 204);
-    settle(&nodes[2], "release", &[&jobs[0]], 409);
+#[test]
+fn a_quota_counts_only_the_delivered_records() {
+    let (shell, http) = start("queue-quota", &[]);
+    let records = vec![json!({"value": "x".repeat(220)}); 2_000];
+    http.expect("POST /topics/t", &json!({"records": records}).to_string(), 200);
+    shell.run("chronik quota set client/chronik-http consumer_byte_rate=100000");
 
-    cluster.stop(1);
-    let open = [&jobs[1], &jobs[2], &jobs[3]];
-    assert_eq!(settle(&nodes[2], "accept", &open, 409)["stale"].as_array().unwrap().len(), 3);
-    let mut again =
-        [1, 2, 1].map(|node| receive(&nodes[node], "timeout=30000")[0]["value"].as_u64());
-    let mut expected = open.map(|job| job["value"].as_u64());
-    again.sort_unstable();
-    expected.sort_unstable();
-    assert_eq!(again, expected);
+    // The quota allows about 1 MB at once, which is less than three copies of the batch.
+    for offset in 0..100 {
+        let job = &receive(&http, "timeout=10000")[0];
+        assert_eq!(job["offset"], offset);
+        settle(&http, "accept", &[job], 204);
+    }
+}
+
+#[test]
+fn a_response_has_at_most_8_mib_and_the_other_jobs_keep_their_attempts() {
+    let (shell, http) = start("queue-size", &[]);
+    let line = format!("\"{}\"", "x".repeat(50_000));
+    shell.run(&format!("yes '{line}' | head -n 300 | chronik produce t -z zstd"));
+
+    let mut received = 0;
+    while received < 300 {
+        let jobs = receive(&http, "max_records=500&timeout=30000");
+        assert!((3..8 << 20).contains(&jobs.to_string().len()));
+        let jobs = jobs.as_array().unwrap();
+        assert!(jobs.iter().all(|job| job["delivery_count"] == 1));
+        received += jobs.len();
+    }
 }
 
 #[test]

@@ -13,7 +13,7 @@ fn a_read_returns_committed_records_and_names_what_it_cannot() {
     shell.run("chronik produce t 3");
     let read = |query: &str| format!("GET /topics/t/partitions/0/records?{query}");
 
-    let expected = r#"[{"topic":"t","key":"ann","value":{"n":1.10},"partition":0,"offset":0}]"#;
+    let expected = r#"[{"topic":"t","key":"ann","key_encoding":"text","value":{"n":1.10},"partition":0,"offset":0}]"#;
     assert_eq!(http.send(&read("offset=0&max_bytes=1"), "").text(), expected);
     assert_eq!(values(&http.expect(&read("offset=1&timeout=0"), "", 200)), json!([2]));
     http.refused(&read("offset=2"), "", 40801, "t-0 offset 2");

@@ -144,3 +144,31 @@ fn version_3_takes_a_text_an_id_a_version_or_the_latest_schema() {
     let last = &in_format(&http, "avro").expect(READ, "", 200)[4];
     assert_eq!((&last["key"], &last["value"]), (&json!("k"), &json!(5)));
 }
+
+#[test]
+fn a_refused_write_registers_no_schema() {
+    let (shell, http) = start("no-schema-left", &[]);
+    let avro = in_format(&http, "avro");
+    shell.run("chronik topic create t -c max.message.bytes=200");
+    let write = |value_schema: &str, record: Value| {
+        json!({"key_schema": r#""long""#, "value_schema": value_schema, "records": [record]})
+            .to_string()
+    };
+
+    let large = write(r#""string""#, json!({"key": 1, "value": "x".repeat(200)}));
+    avro.refused("POST /topics/t", &large, 413, "max.message.bytes");
+    let misplaced = write(r#""string""#, json!({"key": 1, "value": "x", "partition": 7}));
+    avro.refused("POST /topics/t", &misplaced, 40402, "partition 7");
+
+    let cluster = &http.expect("GET /v3/clusters", "", 200)["data"][0]["cluster_id"];
+    let in_v3 = format!("POST /v3/clusters/{}/topics/t/records", cluster.as_str().unwrap());
+    let value = json!({"type": "AVRO", "schema": r#""bytes""#, "data": "x".repeat(200)});
+    http.refused(&in_v3, &json!({"value": value}).to_string(), 413, "max.message.bytes");
+
+    let written = avro.expect("POST /topics/t", &with_schema(r#""int""#, &[json!(1)]), 200);
+    assert_eq!(written["value_schema_id"], 1);
+    let incompatible = write(r#""string""#, json!({"key": 1, "value": "x"}));
+    avro.refused("POST /topics/t", &incompatible, 42207, "t-value");
+    let other_key = r#"{"key_schema": "\"boolean\"", "records": [{"key": true}]}"#;
+    assert_eq!(avro.expect("POST /topics/t", other_key, 200)["key_schema_id"], 2);
+}

@@ -11,19 +11,19 @@ use std::{
     time::Duration,
 };
 
-use chronik_client::{Client, Delivery, Error, PartitionName, Rejection, ShareSession};
+use chronik_client::{Client, Error, PartitionName, Rejection, ShareSession};
 use chronik_env::Env;
 use chronik_types::{ErrorCode, Monotonic, Uuid};
-use tokio::{runtime::Handle, sync::Mutex, time::timeout};
+use tokio::{sync::Mutex, time::timeout};
 
-use super::{
-    Queue,
-    receipt::Receipt,
-    settle::{Action, Unconfirmed},
-};
+use super::{Queue, SessionReceipt as Receipt, settling::Action};
 use crate::{
     Proxy,
     error::{ApiError, Result, code},
+    queues::{
+        jobs::{LockedJob, Taken},
+        unconfirmed::{Unconfirmed, unknown_outcome},
+    },
     sessions::{ReaderPlace, Session},
 };
 
@@ -66,20 +66,6 @@ struct Lock {
     began: Monotonic,
 }
 
-/// The result of a fetch.
-pub(super) struct Taken {
-    pub jobs: Vec<(Delivery, Receipt)>,
-    pub lock_duration: Duration,
-    pub unsent: Unsent,
-}
-
-/// Releases records whose worker has not received them.
-pub(super) struct Unsent {
-    session: Arc<LeaderSession>,
-    receipts: Vec<Receipt>,
-    runtime: Handle,
-}
-
 impl LeaderSession {
     pub fn new(
         proxy: &Proxy,
@@ -116,21 +102,15 @@ impl LeaderSession {
         !state.locks.is_empty() || now.since(state.last_fetch) < IDLE_MAX
     }
 
-    /// Locks the records that are available now. It fails only if there are none.
-    pub async fn take(
-        self: Arc<Self>,
-        partitions: Vec<PartitionName>,
-        max_records: i32,
-    ) -> Result<Taken> {
+    /// Locks the records that are available now. It fails only if there are none, and must not be cancelled.
+    pub async fn take(&self, partitions: Vec<PartitionName>, max_records: i32) -> Result<Taken> {
         let turn = timeout(FETCH_TURN_TIMEOUT, Arc::clone(&self.state).lock_owned()).await;
         let mut state = turn.map_err(|_| self.silent())?;
-        let task =
-            tokio::spawn(async move { self.fetch(&mut state, partitions, max_records).await });
-        task.await.map_err(|_| ApiError::stopping())?
+        self.fetch(&mut state, partitions, max_records).await
     }
 
     async fn fetch(
-        self: Arc<Self>,
+        &self,
         state: &mut State,
         partitions: Vec<PartitionName>,
         max_records: i32,
@@ -182,12 +162,13 @@ impl LeaderSession {
                 (receipt.partition, receipt.offset),
                 Lock { serial: receipt.serial, began: now },
             );
-            jobs.push((delivery, receipt));
+            jobs.push(LockedJob {
+                consumed: delivery.consumed,
+                delivery_count: delivery.delivery_count,
+                receipt: receipt.into(),
+            });
         }
-
-        let receipts = jobs.iter().map(|(_, receipt)| *receipt).collect();
-        let unsent = Unsent { session: self, receipts, runtime: Handle::current() };
-        Ok(Taken { jobs, lock_duration: acquired.lock_duration, unsent })
+        Ok(Taken { jobs, lock_duration: acquired.lock_duration, ..Taken::default() })
     }
 
     /// Returns when the leader has stored the outcomes. The receipts must be distinct.
@@ -310,27 +291,4 @@ impl State {
         let age_max = self.lock_duration + RECEIPT_GRACE;
         self.locks.retain(|_, lock| now.since(lock.began) < age_max);
     }
-}
-
-impl Unsent {
-    /// The records stay locked.
-    pub fn keep(mut self) {
-        self.receipts.clear();
-    }
-}
-
-impl Drop for Unsent {
-    fn drop(&mut self) {
-        if !self.receipts.is_empty() {
-            let receipts = std::mem::take(&mut self.receipts);
-            self.runtime.spawn(Arc::clone(&self.session).settle(receipts, Action::Release));
-        }
-    }
-}
-
-fn unknown_outcome(cause: &Error) -> ApiError {
-    let text = format!(
-        "It is unknown whether the outcome is stored; if it is not, the record is delivered again. The cause: {cause}"
-    );
-    ApiError::new(code::UNAVAILABLE, text)
 }

@@ -1,0 +1,71 @@
+//! The depth of a queue.
+
+use std::sync::Arc;
+
+use axum::{
+    Json,
+    extract::{Path, State},
+};
+use chronik_client::jobs::LedPartitions;
+use chronik_security::acl::Operation;
+use futures_util::future::try_join_all;
+use serde::Serialize;
+use utoipa::ToSchema;
+
+use super::jobs::of_leader;
+use crate::{
+    Proxy,
+    error::{ApiError, Result, code},
+    sessions::Session,
+};
+
+/// The records of a topic that a group has not finished.
+#[derive(Default, Serialize, ToSchema)]
+pub(super) struct QueueDepth {
+    /// A worker can get them. Markers, and aborted or compacted records, count until a worker has passed them.
+    waiting: i64,
+    /// They are locked.
+    in_flight: i64,
+    /// They wait for the end of a retry delay.
+    delayed: i64,
+}
+
+/// Counts the unfinished records of a queue.
+#[utoipa::path(
+    get, path = "/queues/{group}/topics/{topic}", operation_id = "getQueueDepth",
+    responses((status = OK, body = QueueDepth))
+)]
+pub(super) async fn count(
+    State(proxy): State<Arc<Proxy>>,
+    session: Session,
+    Path((group, name)): Path<(String, String)>,
+) -> Result<Json<QueueDepth>> {
+    session.require_on_group(Operation::Describe, &group).await?;
+    if !proxy.cluster.serves_jobs().await {
+        let text =
+            "The depth of a queue needs a finished upgrade: run `chronik cluster finish-upgrade`.";
+        return Err(ApiError::new(code::UNAVAILABLE, text));
+    }
+
+    // A sum without one partition would let a program stop its workers too early.
+    let topic = session.topic(&name).await?;
+    if let Some(offline) = topic.partitions.iter().find(|partition| partition.leader.is_none()) {
+        let text = format!("{name}-{} has no leader.", offline.index);
+        return Err(ApiError::new(code::UNAVAILABLE, text));
+    }
+
+    let connections = session.queues.of_group(&session.client, &group.as_str().into());
+    let leaders = LedPartitions::of(&topic);
+    let mut requests = Vec::new();
+    for led in &leaders {
+        requests.push(connections.settling.count_jobs(&group, led));
+    }
+
+    let mut total = QueueDepth::default();
+    for depth in try_join_all(requests).await.map_err(of_leader)? {
+        total.waiting += depth.waiting;
+        total.in_flight += depth.in_flight;
+        total.delayed += depth.delayed;
+    }
+    Ok(Json(total))
+}

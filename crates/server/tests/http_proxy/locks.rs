@@ -1,0 +1,130 @@
+//! What ends the lock of a job, and what does not.
+
+use std::time::Duration;
+
+use serde_json::{Value, json};
+
+use super::{
+    Http,
+    queues::{depth, receive, settle},
+    start, start_three, values,
+};
+use crate::{
+    identity_provider::IdentityProvider, program::Cluster, upgrade::lower_the_level_to,
+    wait::wait_for,
+};
+
+fn receive_all(http: &Http, count: usize) -> Vec<Value> {
+    let mut jobs = Vec::new();
+    let receive_more = || {
+        jobs.extend(receive(http, "max_records=100").as_array().unwrap().clone());
+        jobs.len()
+    };
+    wait_for("all jobs", receive_more, |received| *received >= count);
+    assert_eq!(jobs.len(), count);
+    jobs
+}
+
+#[test]
+fn a_stop_ends_only_the_locks_of_its_partitions_and_costs_no_attempt() {
+    let (mut cluster, nodes) = start_three("lock-owners");
+    cluster.run("topic create t -p 6 -r 3");
+    cluster.run("config set group/q share.delivery.count.limit=2");
+    nodes[0].write("t", 0..12, 6);
+    let partitions = nodes[0].expect("GET /topics/t/partitions", "", 200);
+
+    // Node 1 has answered for all of them.
+    let jobs = receive_all(&nodes[0], 12);
+    let is_at_first =
+        |job: &&Value| partitions[job["partition"].as_u64().unwrap() as usize]["leader"] == 1;
+    let (moved, kept): (Vec<_>, Vec<_>) = jobs.iter().partition(is_at_first);
+    assert_eq!((moved.len(), kept.len()), (4, 8));
+    cluster.stop(1);
+
+    settle(&nodes[1], "renew", &kept, 204);
+    settle(&nodes[2], "accept", &kept, 204);
+    assert_eq!(settle(&nodes[2], "accept", &moved, 409)["stale"].as_array().unwrap().len(), 4);
+
+    let again = receive_all(&nodes[1], 4);
+    assert!(again.iter().all(|job| job["delivery_count"] == 1), "{again:?}");
+    settle(&nodes[2], "accept", &Vec::from_iter(&again), 204);
+    assert_eq!(depth(&nodes[1]), [0, 0, 0]);
+}
+
+#[test]
+fn a_lock_outlives_the_token_of_its_request() {
+    let provider = IdentityProvider::start();
+    let mut settings = provider.settings();
+    settings.retain(|setting| !setting.starts_with("console."));
+    settings.push("listeners=SASL_PLAINTEXT://127.0.0.1:0".to_owned());
+    let (_shell, http) = start("lock-tokens", &Vec::from_iter(settings.iter().map(String::as_str)));
+    let with_new_token =
+        || http.with(&format!("Authorization: Bearer {}", provider.sign("kafka", "")));
+    let status = |http: &Http| http.send("GET /topics", "").status;
+    wait_for("the keys of the provider", || status(&with_new_token()), |status| *status == 200);
+    with_new_token().write("t", 0..2, 1);
+    let warm_up = receive(&with_new_token(), "timeout=30000");
+    settle(&with_new_token(), "accept", &[&warm_up[0]], 204);
+
+    provider.change(|behavior| behavior.lifetime = Duration::from_secs(5));
+    let first = with_new_token();
+    let job = &receive(&first, "timeout=30000")[0];
+    assert_eq!(job["lock_duration_ms"], 30_000);
+    provider.change(|behavior| behavior.lifetime = Duration::from_secs(60));
+
+    let renew_and_try_first = || {
+        settle(&with_new_token(), "renew", &[job], 204);
+        status(&first)
+    };
+    wait_for("the first token ends", renew_and_try_first, |status| *status == 401);
+    assert_eq!(receive(&with_new_token(), "timeout=1500"), json!([]));
+    settle(&with_new_token(), "accept", &[job], 204);
+}
+
+#[test]
+fn a_group_with_locks_is_not_empty() {
+    let (shell, http) = start("lock-changes", &[]);
+    http.write("t", 0..2, 1);
+    let jobs = receive(&http, "max_records=2&timeout=30000");
+    settle(&http, "accept", &[&jobs[0]], 204);
+
+    let seek = "chronik group seek q --topic t --to start --yes";
+    let forget = "chronik group forget q --topic t --yes";
+    let delete = "chronik group delete q --yes";
+    for change in [seek, forget, delete] {
+        shell.expect(change, 1, "until their locks have ended");
+    }
+
+    // The next request sees each change.
+    settle(&http, "accept", &[&jobs[1]], 204);
+    for change in [seek, forget, delete] {
+        shell.run(change);
+        let again = receive(&http, "max_records=2&timeout=30000");
+        assert_eq!(values(&again), json!([0, 1]), "{change}");
+        settle(&http, "accept", &[&again[0], &again[1]], 204);
+    }
+}
+
+#[test]
+fn a_receipt_from_before_the_end_of_an_upgrade_stays_valid() {
+    let http = Http::new();
+    let cluster = Cluster::start_single("http-lock-upgrade", &[&http.setting()]);
+    tokio::runtime::Runtime::new().unwrap().block_on(lower_the_level_to(&cluster, 12));
+    cluster.expect("doctor", 0, "the upgrade is not finished");
+    http.write("t", 0..3, 1);
+
+    let old = receive(&http, "max_records=2&timeout=30000");
+    settle(&http, "accept", &[&old[0]], 204);
+    let delayed = json!({"receipts": [old[1]["receipt"]], "delay_ms": 5}).to_string();
+    http.refused("POST /queues/q/release", &delayed, 422, "finish-upgrade");
+    http.refused("GET /queues/q/topics/t", "", 503, "finish-upgrade");
+    let with_headers = "config set group/q errors.deadletterqueue.copy.headers.enable=true";
+    cluster.expect(with_headers, 1, "finish-upgrade");
+
+    cluster.run("cluster finish-upgrade --yes");
+    cluster.run(with_headers);
+    let new = receive(&http, "max_records=2&timeout=30000");
+    assert_eq!(values(&new), json!([2]));
+    settle(&http, "accept", &[&old[1], &new[0]], 204);
+    assert_eq!(depth(&http), [0, 0, 0]);
+}
