@@ -38,7 +38,8 @@ def test_a_domain_name_needs_its_origin(tmp_path):
 
         def write():
             headers = {"Host": origin.removeprefix("http://")}
-            return requests.post(f"http://{nginx.address}/topics/orders", json=RECORD, headers=headers, timeout=TIMEOUT_S)
+            url = f"http://{nginx.address}/topics/orders"
+            return requests.post(url, json=RECORD, headers=headers, timeout=TIMEOUT_S)
 
         key, _ = block("properties").split("=")
         assert key in write().json()["message"]

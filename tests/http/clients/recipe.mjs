@@ -1,5 +1,7 @@
 // `recipe.mjs URL TOPIC [TOKEN]`: a page at that origin reports the events of a topic, with the token in its cookie.
 
+/* global EventSource, window */
+
 import { launch, openPage } from "../../console/browser.js";
 
 const [url, topic, token] = process.argv.slice(2);
