@@ -230,10 +230,7 @@ fn rejected(about: &str, rejection: &Rejection) -> Explanation {
         ErrorCode::NonEmptyGroup => (
             Cause::Other,
             "the group has members",
-            Some(
-                "Stop its consumers first. `chronik group describe` shows them. Workers over HTTP are not shown, and count until \
-                 their locks have ended.",
-            ),
+            Some("Stop its consumers first. `chronik group describe` shows them."),
         ),
         ErrorCode::InconsistentGroupProtocol => (
             Cause::Other,

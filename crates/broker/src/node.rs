@@ -154,6 +154,17 @@ impl Node {
         self.broker.has_release_14_level()
     }
 
+    /// Completes when a quota of any client next changes.
+    pub fn next_quota_change(&self) -> impl Future<Output = ()> + use<> {
+        let mut committed = self.broker.committed.clone();
+        let known = committed.borrow().image.quotas().clone();
+        async move {
+            if committed.wait_for(|now| *now.image.quotas() != known).await.is_err() {
+                std::future::pending().await
+            }
+        }
+    }
+
     /// The schema registry.
     #[must_use]
     pub fn schema_registry(&self) -> SchemaRegistry {

@@ -75,6 +75,7 @@ pub async fn reset(
     group: &Arc<str>,
     offsets: &BTreeMap<TopicPartition, Option<Offset>>,
 ) -> Result<(), ErrorCode> {
+    check_no_workers(runtime, group).await?;
     set_starts(runtime, group, offsets, |partitions| ShareChange::Reset(partitions)).await
 }
 
@@ -117,8 +118,23 @@ pub async fn delete(
     group: &Arc<str>,
     topics: Option<&[TopicId]>,
 ) -> Result<Vec<TopicId>, ErrorCode> {
+    check_no_workers(runtime, group).await?;
     let _locked = runtime.share_group_locks.lock(group).await;
     settle(runtime, group, ShareChange::Delete(topics)).await.map(|lists| lists.deleting)
+}
+
+/// The group itself knows only its members. A waiting worker over HTTP would repeat the whole topic after a deletion.
+async fn check_no_workers(runtime: &Arc<Coordinators>, group: &str) -> Result<(), ErrorCode> {
+    // The change reports the error, and needs no message to other brokers for a group of another type.
+    if initialized(runtime, group).await.is_err() {
+        return Ok(());
+    }
+    for feature in Vec::from_iter(runtime.core.features.iter()) {
+        if feature.has_workers(group).await {
+            return Err(ErrorCode::NonEmptyGroup);
+        }
+    }
+    Ok(())
 }
 
 /// The partitions that a group can assign.

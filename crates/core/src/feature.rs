@@ -49,6 +49,11 @@ pub trait Feature: Send + Sync {
     /// passes the partitions to `Partitions::apply_image`, and the topics to `Partitions::reconfigure`.
     fn image_changed(&self, _: &MetadataImage, _: &MetadataImage, _: &MetadataDelta) {}
 
+    /// Whether a share group has workers that have not joined it. They prevent its reset and deletion, as members do.
+    fn has_workers<'a>(&'a self, _: &'a str) -> BoxFuture<'a, bool> {
+        Box::pin(async { false })
+    }
+
     /// Whether the damaged segment with this base offset has records that cannot be restored.
     fn has_lost(&self, _: TopicPartition, _: Offset) -> bool {
         false

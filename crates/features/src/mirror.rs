@@ -68,7 +68,6 @@ use tokio::task::JoinSet;
 use self::source::Source;
 use self::state::{RunningMirror, Task};
 use crate::mutations;
-use crate::queues::Queues;
 use crate::registry::Registry;
 
 /// The time limit of a request to the controller.
@@ -79,22 +78,16 @@ pub struct Mirrors {
     core: Arc<Core>,
     coordinators: Arc<Coordinators>,
     registry: Arc<Registry>,
-    queues: Arc<Queues>,
     /// By name.
     running: Mutex<BTreeMap<String, Arc<RunningMirror>>>,
 }
 
 impl Mirrors {
-    pub fn new(
-        coordinators: &Arc<Coordinators>,
-        registry: &Arc<Registry>,
-        queues: &Arc<Queues>,
-    ) -> Self {
+    pub fn new(coordinators: &Arc<Coordinators>, registry: &Arc<Registry>) -> Self {
         Self {
             core: Arc::clone(&coordinators.core),
             coordinators: Arc::clone(coordinators),
             registry: Arc::clone(registry),
-            queues: Arc::clone(queues),
             running: Mutex::default(),
         }
     }

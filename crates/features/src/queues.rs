@@ -194,15 +194,21 @@ impl Feature for Queues {
         Box::pin(async {})
     }
 
+    fn has_workers<'a>(&'a self, group: &'a str) -> BoxFuture<'a, bool> {
+        Box::pin(async {
+            !jobs::workers::in_cluster(self, vec![group.to_owned()]).await.is_empty()
+        })
+    }
+
     fn message_kinds(&self) -> &'static [u16] {
-        &[kind::DESCRIBE_QUEUES, kind::CHECK_RECEIPTS, kind::APPEND_DEAD_LETTERS]
+        &[kind::DESCRIBE_QUEUES, kind::FIND_WORKERS, kind::APPEND_DEAD_LETTERS]
     }
 
     fn handle<'a>(&'a self, message: &'a Message) -> BoxFuture<'a, Option<Message>> {
         Box::pin(async {
             match message.kind {
                 kind::DESCRIBE_QUEUES => states::handle(self, message),
-                kind::CHECK_RECEIPTS => jobs::group_changes::handle(self, message),
+                kind::FIND_WORKERS => jobs::workers::handle(self, message),
                 _ => dead_letters::APPEND.handle(&self.core, message).await,
             }
         })

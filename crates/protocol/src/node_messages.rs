@@ -120,10 +120,10 @@ kinds! {
         DESCRIBE_QUEUES = 0x0264,
         /// The response, the numbers of records by state.
         QUEUES = 0x0265,
-        /// The ID of a share group that is about to change, or has changed, from protocol version 14 on.
-        CHECK_RECEIPTS = 0x0266,
-        /// The response, the number of its records that holders of receipts have locked.
-        RECEIPT_LOCKS = 0x0267,
+        /// The IDs of share groups, from protocol version 14 on.
+        FIND_WORKERS = 0x0266,
+        /// The response, the topics in which they have workers with receipts.
+        WORKERS = 0x0267,
         /// A batch of dead letters for the partition in the head, from protocol version 5 on. The response is
         /// [`APPENDED`].
         APPEND_DEAD_LETTERS = 0x0270,

@@ -29,7 +29,7 @@ pub use config::ShareConfig;
 pub use counts::Counts;
 pub use partition::acknowledge::{AcknowledgeError, Acknowledgement, Acknowledgements};
 pub use partition::acquire::{AcquireLimits, AcquiredRange, Selection};
-pub use partition::receipts::{ReceiptHolder, Settlement};
+pub use partition::receipts::{Delay, ReceiptHolder, Settlement};
 pub use partition::{DeadLetters, SharePartition, Summary};
 pub use ranges::DeadLetterCause;
 pub use sessions::{

@@ -23,6 +23,7 @@ mod write;
 
 use std::ops::Range;
 use std::sync::Arc;
+use std::time::Duration;
 
 use chronik_types::{Monotonic, Offset};
 
@@ -150,11 +151,18 @@ impl SharePartition {
     /// The current numbers of records.
     #[must_use]
     pub fn summary(&self, config: &ShareConfig) -> Summary {
-        let start = self.ranges.start();
+        self.summary_from(self.ranges.start(), config)
+    }
+
+    /// The same without the records below `first`.
+    #[must_use]
+    pub fn summary_from(&self, first: Offset, config: &ShareConfig) -> Summary {
+        let start = self.ranges.start().max(first);
         let is_window_full = self.room(config) <= 0;
         let mut summary = Summary { start, is_window_full, ..Summary::default() };
 
-        for (span, delivery) in self.ranges.iter() {
+        let end = self.ranges.end();
+        for (span, delivery) in self.ranges.within(start.min(end)..end) {
             let records = len(&span).unsigned_abs();
             let failures = match delivery.state {
                 RecordState::Available => delivery.count,
@@ -196,9 +204,12 @@ impl SharePartition {
             return config.record_locks_max - len(&window);
         }
 
-        // A delayed record or a long job must not stop the others. Completed ranges count once, which bounds the state.
-        let used =
-            |(span, state): (Span, &Delivery)| if state.is_complete() { 1 } else { len(&span) };
+        // A delayed record or a long job must not stop the others. Completed ranges count once, or not at all for
+        // workers with receipts. They lie between the unfinished records, so the state stays bounded.
+        let of_completed = i64::from(!self.serves_receipts);
+        let used = |(span, state): (Span, &Delivery)| {
+            if state.is_complete() { of_completed } else { len(&span) }
+        };
         config.record_locks_max - self.ranges.within(window).map(used).sum::<i64>()
     }
 
@@ -245,7 +256,10 @@ fn after_failure(count: i16, now: Monotonic, config: &ShareConfig) -> RecordStat
 }
 
 fn available_after(count: i16, now: Monotonic, config: &ShareConfig) -> RecordState {
-    let delay = config.delay_after(count);
+    after_delay(config.delay_after(count), now)
+}
+
+fn after_delay(delay: Duration, now: Monotonic) -> RecordState {
     if delay.is_zero() { RecordState::Available } else { RecordState::Delayed(now.after(delay)) }
 }
 

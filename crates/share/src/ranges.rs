@@ -9,7 +9,7 @@ use std::ops::Bound::{Excluded, Included, Unbounded};
 use std::ops::Range;
 use std::sync::Arc;
 
-use chronik_types::{Monotonic, Offset};
+use chronik_types::{Monotonic, Offset, Timestamp};
 
 /// Consecutive offsets.
 pub(crate) type Span = Range<Offset>;
@@ -80,6 +80,8 @@ pub(crate) struct Delivery {
     pub pending: Option<PendingOutcome>,
     /// The last reason that a worker has given for a failure. It is not stored.
     pub reason: Option<Arc<str>>,
+    /// The end of the delay that a worker has chosen in its last release, for the next leader.
+    pub delay_end: Option<Timestamp>,
 }
 
 /// An acknowledgement that the state store does not have yet.
@@ -99,6 +101,7 @@ impl Delivery {
         write: WriteStatus::Written,
         pending: None,
         reason: None,
+        delay_end: None,
     };
 
     pub fn is_acquirable(&self) -> bool {

@@ -116,12 +116,6 @@ fn without_readers(group: &Description, has_commits: Option<bool>) -> Option<Fin
     if can_read_without_members(group) {
         return Some(without_members(group, has_commits));
     }
-    if lacks_members(group) && group.group_type() == GroupType::Share {
-        let text =
-            "The group has no members, so its records are not read, except by workers over HTTP.";
-        let evidence = "Those are no members. `GET /queues/GROUP/topics/TOPIC` counts the jobs that they have locked.";
-        return Some(Finding::new(text.to_owned()).evidence(evidence.to_owned()));
-    }
     if lacks_members(group) {
         let text = "The group has no members, so its records are not read.".to_owned();
         return Some(Finding::new(text));

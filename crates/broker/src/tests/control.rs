@@ -72,6 +72,16 @@ fn schema_samples(version: u32) -> [Sample; 3] {
 }
 
 /// A sample of each kind of message, request and response. Each has its own values from `g`.
+fn job_samples(version: u32) -> [Sample; 2] {
+    use chronik_features::queues::jobs::workers::WorkedTopic;
+
+    let worked = WorkedTopic { group: "workers".to_owned(), topic: "jobs".to_owned() };
+    [
+        sample(kind::FIND_WORKERS, "", &vec![worked.group.clone()], version),
+        sample(kind::WORKERS, "", &vec![worked], version),
+    ]
+}
+
 fn all(g: impl Fn() -> Samples, version: u32) -> Vec<Sample> {
     chronik_features::controller_requests::register();
 
@@ -177,8 +187,7 @@ fn all(g: impl Fn() -> Samples, version: u32) -> Vec<Sample> {
     }
     if version >= 14 {
         all.extend(incomplete_leader_samples(version));
-        all.push(sample(kind::CHECK_RECEIPTS, "", &"workers".to_owned(), version));
-        all.push(sample(kind::RECEIPT_LOCKS, "", &3_u64, version));
+        all.extend(job_samples(version));
     }
     for n in 0..REQUESTS {
         let request = samples::request(n, &mut g());

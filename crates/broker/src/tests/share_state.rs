@@ -46,7 +46,10 @@ fn accepted(first: i64, last: i64) -> StateChange {
     let first = Offset(first);
     let last = Offset(last);
     let state = StoredDelivery::Acknowledged;
-    StateChange { start: None, ranges: vec![StoredRange { first, last, state, delivery_count: 1 }] }
+    StateChange {
+        start: None,
+        ranges: vec![StoredRange { first, last, state, delivery_count: 1, delay_end: None }],
+    }
 }
 
 #[tokio::test(flavor = "multi_thread")]

@@ -90,6 +90,7 @@ fn batches(ranges: &[StoredRange]) -> Vec<StateBatch> {
             .find(|(_, state)| *state == range.state)
             .map_or(0, |(number, _)| *number),
         delivery_count: range.delivery_count,
+        delay_end_ms: range.delay_end.unwrap_or(Timestamp::NONE).0,
     };
     ranges.iter().map(batch).collect()
 }
@@ -141,6 +142,7 @@ fn change(start: i64, batches: &[StateBatch]) -> Result<StateChange, ReplayError
             last: Offset(batch.last_offset),
             state,
             delivery_count: batch.delivery_count,
+            delay_end: Some(Timestamp(batch.delay_end_ms)).filter(|end| *end != Timestamp::NONE),
         })
     };
 

@@ -26,6 +26,8 @@ pub struct StoredRange {
     pub state: StoredDelivery,
     /// The number of times that the records were acquired.
     pub delivery_count: i16,
+    /// The end of the delay that a worker has chosen for available records. The retry delay of a group is not stored.
+    pub delay_end: Option<Timestamp>,
 }
 
 /// Identifies one initialization of a share partition. A reset changes it.
@@ -74,8 +76,8 @@ impl StateChange {
 }
 
 impl StoredRange {
-    fn progress(&self) -> (StoredDelivery, i16) {
-        (self.state, self.delivery_count)
+    fn progress(&self) -> (StoredDelivery, i16, Option<Timestamp>) {
+        (self.state, self.delivery_count, self.delay_end)
     }
 }
 

@@ -13,7 +13,7 @@ use crate::tests::harness::{Harness, last_response, with_offsets};
 type Store = Harness<ShareStateShard>;
 
 fn range(first: i64, last: i64, state: StoredDelivery, delivery_count: i16) -> StoredRange {
-    StoredRange { first: Offset(first), last: Offset(last), state, delivery_count }
+    StoredRange { first: Offset(first), last: Offset(last), state, delivery_count, delay_end: None }
 }
 
 fn change(start: Option<i64>, ranges: &[StoredRange]) -> StateChange {

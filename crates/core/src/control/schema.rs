@@ -194,7 +194,7 @@ messages! {
     struct StoredState { 1 = epoch, 2 = start, 3 = ranges }
     struct StateEpoch { 1 = group_epoch, 2 = created }
     struct StateChange { 1 = start, 2 = ranges }
-    struct StoredRange { 1 = first, 2 = last, 3 = state, 4 = delivery_count }
+    struct StoredRange { 1 = first, 2 = last, 3 = state, 4 = delivery_count, 5 = delay_end }
     enum StoredDelivery { 1 = Available, 2 = Archiving, 3 = Acknowledged, 4 = Archived }
 }
 

@@ -18,7 +18,6 @@ use chronik_types::{BrokerId, ErrorCode, Offset, TopicId, TopicPartition};
 use super::groups::{Lowered, OffsetCopy, not_stored, shard_count};
 use super::source::{Source, cause, original, rejected};
 use super::{Mirrors, remaining_groups};
-use crate::queues::jobs::group_changes::unless_locked;
 
 /// A group in the source.
 #[derive(Debug, PartialEq, Eq)]
@@ -296,8 +295,7 @@ impl Handover<'_> {
         }
 
         let starts = positions.into_iter().map(|(tp, start)| (tp, Some(Offset(start)))).collect();
-        let reset = share_groups::reset(coordinators, &id, &starts);
-        match unless_locked(&self.mirrors.queues, group, reset).await {
+        match share_groups::reset(coordinators, &id, &starts).await {
             Ok(()) => Ok(None),
             Err(ErrorCode::NonEmptyGroup) if self.request.keeps_offsets => Ok(None),
             Err(ErrorCode::NonEmptyGroup | ErrorCode::GroupIdNotFound) => {

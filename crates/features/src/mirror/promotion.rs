@@ -7,8 +7,8 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use chronik_client::{
-    Client, Connection, Error, GroupMember, Isolation, PartitionName, Position, Rejection, Results,
-    Topics,
+    Client, Connection, Error, GroupMember, GroupType, Isolation, PartitionName, Position,
+    Rejection, Results, Topics,
 };
 use chronik_metadata::{MetadataImage, Mirror, Topic};
 use chronik_mirror::{
@@ -297,8 +297,11 @@ impl Proof<'_> {
             .or_else(Error::empty_if_unsupported)
             .map_err(cause)?
             .into_iter();
-        let active =
-            groups.filter(|group| !matches!(group.state.as_deref(), Some("Empty" | "Dead")));
+        // Only the description of a share group shows its workers over HTTP.
+        let active = groups.filter(|group| {
+            group.kind == GroupType::Share
+                || !matches!(group.state.as_deref(), Some("Empty" | "Dead"))
+        });
         let active: Vec<_> = active.map(|group| group.id).collect();
         let offsets: BTreeMap<_, _> =
             self.client.committed_offsets(&active).await.map_err(cause)?.into_iter().collect();

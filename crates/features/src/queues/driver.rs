@@ -15,6 +15,7 @@ use chronik_core::partition::Partition;
 use chronik_core::partition::latch::Latch;
 use chronik_share::{
     AcknowledgeError, Acknowledgements, ReceiptHolder, Settlement, ShareConfig, SharePartition,
+    Summary,
 };
 use chronik_types::{ErrorCode, Monotonic, Offset};
 use parking_lot::Mutex;
@@ -28,8 +29,8 @@ use crate::queues::report::SharePartitionReport;
 
 /// The time for which batches that were read wait for other fetches. They use the memory budget of all consumers.
 const KEEP_BATCHES: Duration = Duration::from_secs(1);
-/// Workers with receipts have no session whose start would show a reset of the group. Its coordinator announces one
-/// (`jobs::group_changes`), and this is the time after which they notice it without that message.
+/// Workers with receipts have no session whose start would show a reset of the group. They cause a check after this time,
+/// which is shorter than the absence that a reset needs (`jobs::workers`).
 const RECEIPT_CHECK_INTERVAL: Duration = Duration::from_secs(5);
 
 /// One share partition on its leader, shared by the requests of the members and by its task.
@@ -58,6 +59,8 @@ struct DriverState {
     check: EpochCheck,
     /// The time at which a worker with receipts has last caused a check; `None` if none has read this partition.
     receipts_checked: Option<Monotonic>,
+    /// The time at which such a worker has last asked for jobs.
+    last_receive: Option<Monotonic>,
     /// The time at which the timer wakes.
     timer: Monotonic,
     last_fetch: Monotonic,
@@ -169,6 +172,7 @@ impl ShareDriver {
             unwritten: Vec::new(),
             check: EpochCheck::Done,
             receipts_checked: None,
+            last_receive: None,
             timer: now,
             last_fetch: now,
             batches_until: None,
@@ -207,7 +211,10 @@ impl ShareDriver {
     pub fn serve_receipts(&self, queues: &Queues, config: &ShareConfig) {
         self.change(queues, |state, now| {
             state.call(config, SharePartition::serve_receipts);
-            let is_recent = |checked: Monotonic| now.since(checked) < RECEIPT_CHECK_INTERVAL;
+            state.last_receive = Some(now);
+
+            let interval = queues.core.options.scaled(RECEIPT_CHECK_INTERVAL);
+            let is_recent = |checked: Monotonic| now.since(checked) < interval;
             if !state.receipts_checked.is_some_and(is_recent) {
                 state.receipts_checked = Some(now);
                 state.check = EpochCheck::Due;
@@ -216,9 +223,16 @@ impl ShareDriver {
         });
     }
 
-    /// Whether a worker with receipts has read this partition.
-    pub(super) fn has_served_receipts(&self) -> bool {
-        self.state.lock().receipts_checked.is_some()
+    /// Whether a worker with receipts has a lock, or has asked for jobs `within` this time.
+    pub(super) fn has_workers(&self, now: Monotonic, within: Duration) -> bool {
+        let Some(last_receive) = self.state.lock().last_receive else { return false };
+        now.since(last_receive) < within || self.read(SharePartition::receipt_locks) > Some(0)
+    }
+
+    /// The numbers of the records from this offset on, if the state is loaded.
+    pub(super) fn summary_from(&self, first: Offset) -> Option<Summary> {
+        let DriverPhase::Active(share, config) = &self.state.lock().phase else { return None };
+        Some(share.summary_from(first, config))
     }
 
     /// Whether acquisitions wait for the state store.

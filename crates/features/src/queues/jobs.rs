@@ -4,7 +4,7 @@
 
 pub(super) mod decoding;
 pub mod depth;
-pub mod group_changes;
+pub mod workers;
 
 use std::ops::Range;
 use std::sync::Arc;
@@ -137,7 +137,7 @@ impl JobDelivery {
         self.jobs.push(job);
     }
 
-    /// Nobody waits for the write. After its failure, the locks expire and the offsets come again.
+    /// No request waits for the write. After its failure, the locks expire and the offsets come again.
     fn settle(&self, driver: &ShareDriver, offsets: Vec<Offset>, settlement: &Settlement) {
         if !offsets.is_empty() {
             let records = Vec::from_iter(offsets.into_iter().map(|at| (self.holder.clone(), at)));

@@ -118,7 +118,9 @@ async fn load(queues: &Arc<Queues>, driver: &ShareDriver) -> Result<StateEpoch, 
 
     let config = ShareSettings::of(queues, group).config;
     let now = queues.coordinators.clock.now();
-    driver.activate(queues, SharePartition::load(start, &stored.ranges, now, &config), config);
+    let wall_time = queues.core.env.clock.wall();
+    let share = SharePartition::load(start, &stored.ranges, now, wall_time, &config);
+    driver.activate(queues, share, config);
     Ok(stored.epoch)
 }
 

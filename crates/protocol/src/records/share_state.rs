@@ -53,6 +53,8 @@ messages! {
         last_offset: i64;
         delivery_state: i8;
         delivery_count: i16;
+        // Not in Kafka.
+        delay_end_ms: i64, 0+, tag 10000, default -1;
     }
 }
 

@@ -1,6 +1,6 @@
-//! What ends the lock of a job, and what does not.
+//! The events that end the lock of a job, and those that do not.
 
-use std::time::Duration;
+use std::{thread, time::Duration};
 
 use serde_json::{Value, json};
 
@@ -82,27 +82,71 @@ fn a_lock_outlives_the_token_of_its_request() {
 }
 
 #[test]
-fn a_group_with_locks_is_not_empty() {
-    let (shell, http) = start("lock-changes", &[]);
+fn a_group_with_workers_is_not_empty() {
+    let mut cluster = Cluster::start_with_short_timers("http-lock-changes", 5, &[]);
+    let http = Http::new();
+    cluster.stop(1);
+    cluster.start_node(1, &[&http.setting()]);
+    cluster.wait_until_healthy();
+    cluster.run("topic create t -p 1 -r 3");
     http.write("t", 0..2, 1);
-    let jobs = receive(&http, "max_records=2&timeout=30000");
-    settle(&http, "accept", &[&jobs[0]], 204);
+    let changes = [
+        "group seek q --topic t --to start --yes",
+        "group forget q --topic t --yes",
+        "group delete q --yes",
+    ];
 
-    let seek = "chronik group seek q --topic t --to start --yes";
-    let forget = "chronik group forget q --topic t --yes";
-    let delete = "chronik group delete q --yes";
-    for change in [seek, forget, delete] {
-        shell.expect(change, 1, "until their locks have ended");
+    // A worker that waits for jobs has no lock.
+    let jobs = receive(&http, "max_records=2&timeout=30000");
+    settle(&http, "accept", &[&jobs[0], &jobs[1]], 204);
+    let waiting = thread::spawn({
+        let http = http.clone();
+        move || receive(&http, "timeout=30000")
+    });
+    cluster.expect("group describe q", 0, "chronik-http");
+    for change in changes {
+        cluster.expect(change, 1, "member");
     }
+    http.write("t", 2..3, 1);
+    settle(&http, "accept", &[&waiting.join().unwrap()[0]], 204);
 
     // The next request sees each change.
-    settle(&http, "accept", &[&jobs[1]], 204);
-    for change in [seek, forget, delete] {
-        shell.run(change);
-        let again = receive(&http, "max_records=2&timeout=30000");
-        assert_eq!(values(&again), json!([0, 1]), "{change}");
-        settle(&http, "accept", &[&again[0], &again[1]], 204);
+    for change in changes {
+        cluster.wait_for_output("group describe q", "0 members");
+        cluster.run(change);
+        let again = receive(&http, "max_records=3&timeout=30000");
+        assert_eq!(values(&again), json!([0, 1, 2]), "{change}");
+        settle(&http, "accept", &[&again[0], &again[1], &again[2]], 204);
     }
+}
+
+#[test]
+fn a_promotion_waits_for_the_workers_in_its_source() {
+    let http = Http::new();
+    let source = Cluster::start_single("http-lock-source", &[&http.setting()]);
+    let target = Cluster::start_single("http-lock-target", &[]);
+    http.write("t", 0..2, 1);
+    receive(&http, "timeout=30000");
+
+    target.run(&format!("mirror create m --from 127.0.0.1:{} -q", source.ports[0].0));
+    target.retry_until("mirror promote m --yes --wait 1s", 10, "has members in the source");
+}
+
+#[test]
+fn a_delay_outlives_a_restart() {
+    let http = Http::new();
+    let settings = [&*http.setting(), "min.insync.replicas=1"];
+    let mut cluster = Cluster::start_single("http-lock-delay", &settings);
+    http.write("t", 0..2, 1);
+    let job = &receive(&http, "timeout=30000")[0];
+    let release = json!({"receipts": [job["receipt"]], "delay_ms": 3_600_000});
+    http.expect("POST /queues/q/release", &release.to_string(), 204);
+
+    cluster.stop(1);
+    cluster.start_node(1, &settings);
+    cluster.wait_until_healthy();
+    assert_eq!(values(&receive(&http, "max_records=2&timeout=30000")), json!([1]));
+    assert_eq!(depth(&http), [0, 1, 1]);
 }
 
 #[test]

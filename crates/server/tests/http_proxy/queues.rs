@@ -159,6 +159,21 @@ fn a_release_has_a_delay_and_a_dead_letter_has_the_reason_and_the_headers() {
 }
 
 #[test]
+fn the_depth_counts_the_jobs_after_a_trim_and_in_a_new_partition() {
+    let (shell, http) = start("queue-depth", &[]);
+    http.write("t", 0..10, 1);
+    let jobs = receive(&http, "max_records=6&timeout=30000");
+    settle(&http, "accept", &Vec::from_iter(&jobs.as_array().unwrap()[1..]), 204);
+    assert_eq!(depth(&http), [4, 1, 0]);
+    shell.run("chronik topic trim t --before 6 --yes");
+    assert_eq!(depth(&http), [4, 0, 0]);
+
+    shell.run("chronik config set group/q share.auto.offset.reset=latest");
+    shell.run("chronik topic alter t -p 2 --yes && seq 3 | chronik produce t -p 1");
+    assert_eq!(depth(&http), [7, 0, 0]);
+}
+
+#[test]
 fn one_long_job_does_not_stop_its_partition() {
     let (_shell, http) = start("queue-window", &[]);
     http.write("t", 0..5_001, 1);

@@ -10,7 +10,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use chronik_coordinator::share_state::{StateChange, StoredDelivery, StoredRange};
-use chronik_types::{Monotonic, Offset};
+use chronik_types::{Monotonic, Offset, Timestamp};
 use rand::rngs::SmallRng;
 use rand::{Rng, SeedableRng};
 
@@ -84,7 +84,7 @@ impl Model {
         let phase = Phase::Waiting(now);
         let record =
             Record { phase, count: 0, write: 0, before: None, is_confirmed: false, stored };
-        let real = SharePartition::load(Offset::ZERO, &[], now, &config);
+        let real = SharePartition::load(Offset::ZERO, &[], now, Timestamp(0), &config);
         let records = vec![record; RECORDS];
         Self { rng, config, now, records, next_write: 1, in_flight: None, stored_start: 0, real }
     }
@@ -257,6 +257,7 @@ impl Model {
             self.records[at] = Record { phase, count, write: 0, before: None, ..self.records[at] };
             if at >= self.stored_start && (state, count) != (StoredDelivery::Available, 0) {
                 ranges.push(StoredRange {
+                    delay_end: None,
                     first: offset(at),
                     last: offset(at),
                     state,
@@ -264,8 +265,13 @@ impl Model {
                 });
             }
         }
-        self.real =
-            SharePartition::load(offset(self.stored_start), &ranges, self.now, &self.config);
+        self.real = SharePartition::load(
+            offset(self.stored_start),
+            &ranges,
+            self.now,
+            Timestamp(0),
+            &self.config,
+        );
     }
 
     fn write_dead_letters(&mut self) {

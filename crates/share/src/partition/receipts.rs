@@ -8,10 +8,10 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use chronik_types::{ErrorCode, Monotonic, Offset, Uuid};
+use chronik_types::{ErrorCode, Monotonic, Offset, Timestamp, Uuid};
 
 use super::acknowledge::{AcknowledgeError, RENEWAL_DISABLED};
-use super::{SharePartition, after_failure, dead};
+use super::{SharePartition, after_delay, after_failure, dead};
 use crate::ShareConfig;
 use crate::ranges::{DeadLetterCause, Delivery, Outcome, RecordState, len};
 
@@ -48,7 +48,7 @@ pub enum Settlement {
     /// The attempt has failed.
     Release {
         /// Replaces the retry delay of the group.
-        delay: Option<Duration>,
+        delay: Option<Delay>,
         /// For a later dead letter.
         reason: Option<Arc<str>>,
     },
@@ -63,6 +63,15 @@ pub enum Settlement {
     Withdraw,
     /// The offset has no record.
     Skip,
+}
+
+/// The time that a worker has chosen before the next attempt.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct Delay {
+    /// From the release on.
+    pub duration: Duration,
+    /// The time of day after it, which is stored.
+    pub end: Timestamp,
 }
 
 impl Settlement {
@@ -134,7 +143,11 @@ impl SharePartition {
                 }
             };
             let reason = reason.clone().or_else(|| delivery.reason.clone());
-            Some(Delivery { reason, ..delivery.acknowledged(lock, outcome, state) })
+            let delay_end = match settlement {
+                Settlement::Release { delay: Some(delay), .. } => Some(delay.end),
+                _ => None,
+            };
+            Some(Delivery { reason, delay_end, ..delivery.acknowledged(lock, outcome, state) })
         });
         Ok(())
     }
@@ -143,13 +156,12 @@ impl SharePartition {
 /// The state of a record that is released in its delivery number `count`.
 fn after_release(
     count: i16,
-    delay: Option<Duration>,
+    delay: Option<Delay>,
     now: Monotonic,
     config: &ShareConfig,
 ) -> RecordState {
     match delay.filter(|_| count < config.delivery_limit) {
-        Some(Duration::ZERO) => RecordState::Available,
-        Some(delay) => RecordState::Delayed(now.after(delay)),
+        Some(delay) => after_delay(delay.duration, now),
         None => after_failure(count, now, config),
     }
 }
@@ -170,7 +182,7 @@ mod tests {
     impl Queue {
         fn new(config: ShareConfig) -> Self {
             let now = Monotonic::default();
-            let mut share = SharePartition::load(Offset::ZERO, &[], now, &config);
+            let mut share = SharePartition::load(Offset::ZERO, &[], now, Timestamp(0), &config);
             share.serve_receipts();
             Self { share, config, now, deliveries: 0 }
         }
@@ -240,10 +252,38 @@ mod tests {
     }
 
     #[test]
+    fn the_next_leader_keeps_the_rest_of_a_delay() {
+        let mut queue = Queue::new(CONFIG);
+        let delay = Some(Delay { duration: Duration::from_secs(7), end: Timestamp(7_000) });
+        let (holder, ..) = queue.take();
+        let release = Settlement::Release { delay, reason: None };
+        queue.share.settle(&holder, Offset::ZERO, &release, queue.now, &CONFIG).unwrap();
+        let stored = queue.share.begin_write().ranges;
+
+        let now = queue.now;
+        let load =
+            |time| SharePartition::load(Offset::ZERO, &stored, now, Timestamp(time), &CONFIG);
+        assert_eq!(load(5_000).next_deadline(), Some(now.after(Duration::from_secs(2))));
+        assert_eq!(load(9_000).summary(&CONFIG).delayed, 0);
+    }
+
+    #[test]
+    fn only_unfinished_records_fill_the_window() {
+        let mut queue = Queue::new(CONFIG);
+        for _ in 1..CONFIG.record_locks_max {
+            queue.take();
+            let (holder, offset, _) = queue.take();
+            queue.settle(&holder, offset, Settlement::Accept);
+        }
+        queue.take();
+        assert!(queue.share.summary(&CONFIG).is_window_full);
+    }
+
+    #[test]
     fn a_release_has_its_delay_and_the_dead_letter_the_last_reason() {
         let mut queue =
             Queue::new(ShareConfig { delivery_limit: 2, has_dead_letters: true, ..CONFIG });
-        let delay = Duration::from_secs(7);
+        let delay = Delay { duration: Duration::from_secs(7), end: Timestamp(7_000) };
         let (holder, ..) = queue.take();
         queue.settle(
             &holder,
@@ -252,7 +292,7 @@ mod tests {
         );
         assert_eq!(queue.take().1, 1);
 
-        queue.now = queue.now.after(delay);
+        queue.now = queue.now.after(delay.duration);
         let (holder, offset, _) = queue.take();
         assert_eq!(offset, 0);
         queue.settle(&holder, 0, Settlement::Release { delay: Some(delay), reason: None });

@@ -42,7 +42,13 @@ impl Queue {
         let now = Monotonic::default();
         let limits = AcquireLimits { max_records: 0, is_exact: false, batch_size: 500 };
         Self {
-            partition: SharePartition::load(Offset::ZERO, stored, now, &config),
+            partition: SharePartition::load(
+                Offset::ZERO,
+                stored,
+                now,
+                chronik_types::Timestamp(0),
+                &config,
+            ),
             config,
             limits,
             now,
@@ -100,7 +106,7 @@ impl Queue {
 }
 
 fn stored(first: i64, last: i64, state: StoredDelivery, delivery_count: i16) -> StoredRange {
-    StoredRange { first: Offset(first), last: Offset(last), state, delivery_count }
+    StoredRange { first: Offset(first), last: Offset(last), state, delivery_count, delay_end: None }
 }
 
 #[test]

@@ -3,22 +3,23 @@
 use std::time::Duration;
 
 use chronik_coordinator::share_state::{StateChange, StoredDelivery, StoredRange};
-use chronik_types::{Monotonic, Offset};
+use chronik_types::{Monotonic, Offset, Timestamp};
 
-use super::{SharePartition, available_after};
+use super::{SharePartition, after_delay, available_after};
 use crate::ranges::{
     DeadLetterCause, Delivery, Outcome, Ranges, RecordState, Span, WriteStatus, len,
 };
 use crate::{Counts, ShareConfig, mutations};
 
 impl SharePartition {
-    /// A share partition with the stored state. Records between the ranges are available. Retry delays start again,
-    /// because their ends are not stored.
+    /// A share partition with the stored state. Records between the ranges are available. The retry delays of the group
+    /// start again, because only the ends of workers' delays are stored. `wall_time` is the time of day at `now`.
     #[must_use]
     pub fn load(
         start: Offset,
         stored: &[StoredRange],
         now: Monotonic,
+        wall_time: Timestamp,
         config: &ShareConfig,
     ) -> Self {
         let ranges = Ranges::new(start);
@@ -34,8 +35,13 @@ impl SharePartition {
         for range in stored {
             let span = range.first..range.last.next();
             let count = range.delivery_count;
+            let rest_ms = range.delay_end.map(|end| end.millis_since(wall_time));
+            let rest = rest_ms.and_then(|ms| u64::try_from(ms).ok()).map(Duration::from_millis);
             let state = match range.state {
-                StoredDelivery::Available => available_after(count, now, config),
+                StoredDelivery::Available => match rest {
+                    Some(rest) => after_delay(rest, now),
+                    None => available_after(count, now, config),
+                },
                 // The cause is not stored.
                 StoredDelivery::Archiving if count >= config.delivery_limit => {
                     RecordState::Archiving(DeadLetterCause::OutOfAttempts)
@@ -96,6 +102,7 @@ impl SharePartition {
                 && previous.last.next() == next.first
                 && previous.state == next.state
                 && previous.delivery_count == next.delivery_count
+                && previous.delay_end == next.delay_end
             {
                 previous.last = next.last;
             } else {
@@ -145,7 +152,11 @@ impl SharePartition {
 fn written(delivery: &Delivery) -> Delivery {
     let written = Delivery { write: WriteStatus::Written, pending: None, ..delivery.clone() };
     // Completed ranges can then be joined.
-    if written.is_complete() { Delivery { batch_len: 0, reason: None, ..written } } else { written }
+    if written.is_complete() {
+        Delivery { batch_len: 0, reason: None, delay_end: None, ..written }
+    } else {
+        written
+    }
 }
 
 fn stored(span: &Span, delivery: &Delivery) -> StoredRange {
@@ -159,7 +170,14 @@ fn stored(span: &Span, delivery: &Delivery) -> StoredRange {
         RecordState::Acknowledged => (StoredDelivery::Acknowledged, delivery.count),
         RecordState::Archived => (StoredDelivery::Archived, delivery.count),
     };
-    StoredRange { first: span.start, last: Offset(span.end.0 - 1), state, delivery_count }
+    let delay_end = delivery.delay_end.filter(|_| state == StoredDelivery::Available);
+    StoredRange {
+        first: span.start,
+        last: Offset(span.end.0 - 1),
+        state,
+        delivery_count,
+        delay_end,
+    }
 }
 
 fn count_outcome(counts: &mut Counts, records: u64, outcome: Outcome, state: &RecordState) {

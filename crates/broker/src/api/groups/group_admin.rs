@@ -8,7 +8,6 @@ use chronik_coordinator::group::GroupShard;
 use chronik_coordinator::{ClientInfo, Request};
 use chronik_coordinator_runtime::share_groups;
 use chronik_core::audit::{Change, Outcome};
-use chronik_features::queues::jobs::group_changes::unless_locked;
 use chronik_protocol::messages::{
     DeleteGroupsRequest, DeleteGroupsResponse, DescribeGroupsRequest, DescribeGroupsResponse,
     ListGroupsRequest, ListGroupsResponse, ListedGroup, OffsetDeleteRequest, OffsetDeleteResponse,
@@ -85,18 +84,17 @@ pub(crate) async fn delete(
         let pending = ctx.begin_change(&change);
 
         // A share group loses its state first.
-        let group_id = Arc::from(&*group);
-        let state_deletion = share_groups::delete(&broker.coordinators, &group_id, None);
-        let deleted = match unless_locked(&broker.features.queues, &group, state_deletion).await {
-            Ok(_) | Err(ErrorCode::GroupIdNotFound | ErrorCode::InvalidGroupId) => {
-                broker
-                    .coordinators
-                    .groups
-                    .request(&broker.coordinators, ctx.into(), &group, &one)
-                    .await
-            }
-            Err(code) => Request::<GroupShard>::error_response(&one, code, ctx.version),
-        };
+        let deleted =
+            match share_groups::delete(&broker.coordinators, &Arc::from(&*group), None).await {
+                Ok(_) | Err(ErrorCode::GroupIdNotFound | ErrorCode::InvalidGroupId) => {
+                    broker
+                        .coordinators
+                        .groups
+                        .request(&broker.coordinators, ctx.into(), &group, &one)
+                        .await
+                }
+                Err(code) => Request::<GroupShard>::error_response(&one, code, ctx.version),
+            };
 
         pending.settle();
         ctx.record_change(&change, Outcome::of(deleted.results.iter().map(|one| one.error_code)));

@@ -1,8 +1,12 @@
 //! ShareGroupHeartbeat and ShareGroupDescribe: the members of share groups.
 
+use std::sync::Arc;
+
 use chronik_coordinator::group::{DescribeShareGroup, GroupError};
-use chronik_metadata::{GroupFeature, MetadataImage};
+use chronik_features::queues::jobs::workers;
+use chronik_metadata::{GroupFeature, MetadataImage, Topic};
 use chronik_protocol::messages::{
+    DescribedAssignment, DescribedTopicPartitions, ShareGroupDescribeMember,
     ShareGroupDescribeRequest, ShareGroupDescribeResponse, ShareGroupHeartbeatRequest,
     ShareGroupHeartbeatResponse,
 };
@@ -40,8 +44,39 @@ pub(crate) async fn describe(
 ) -> ShareGroupDescribeResponse<'static> {
     let ids = &request.group_ids;
     let with_operations = request.include_authorized_operations;
-    let groups =
+    let mut groups =
         describe_each(ctx, GroupFeature::ShareGroups, ids, with_operations, DescribeShareGroup)
             .await;
+
+    let found = groups.iter().filter(|group| group.error_code == ErrorCode::None.code());
+    let found = found.map(|group| group.group_id.to_string()).collect();
+    let worked = workers::in_cluster(&ctx.broker.features.queues, found).await;
+    let image = ctx.broker.image();
+    for group in &mut groups {
+        let of_group = worked.iter().filter(|one| one.group == group.group_id);
+        let topics = Vec::from_iter(of_group.filter_map(|one| image.topic_named(&one.topic)));
+        if !topics.is_empty() {
+            group.group_state = "Stable".into();
+            group.members.push(http_member(&topics, group.group_epoch));
+        }
+    }
     ShareGroupDescribeResponse { groups, ..Default::default() }
+}
+
+/// One member that stands for all workers over HTTP. Without it, operators and tools would take their group for unused.
+fn http_member(topics: &[&Arc<Topic>], epoch: i32) -> ShareGroupDescribeMember<'static> {
+    let assigned = |topic: &&Arc<Topic>| DescribedTopicPartitions {
+        topic_id: topic.id.0,
+        topic_name: topic.name.to_string().into(),
+        partitions: (0..).take(topic.partitions.len()).collect(),
+    };
+    ShareGroupDescribeMember {
+        member_id: "http-workers".into(),
+        rack_id: None,
+        member_epoch: epoch,
+        client_id: "chronik-http".into(),
+        client_host: "any node".into(),
+        subscribed_topic_names: topics.iter().map(|topic| topic.name.to_string().into()).collect(),
+        assignment: DescribedAssignment { topic_partitions: topics.iter().map(assigned).collect() },
+    }
 }

@@ -6,7 +6,6 @@ use std::sync::Arc;
 
 use chronik_coordinator_runtime::share_groups;
 use chronik_core::audit::Outcome;
-use chronik_features::queues::jobs::group_changes::unless_locked;
 use chronik_metadata::MetadataImage;
 use chronik_monitoring::lag;
 use chronik_protocol::messages::*;
@@ -33,9 +32,7 @@ fn error_fields(result: Result<(), ErrorCode>) -> (i16, Option<Cow<'static, str>
         }
         ErrorCode::InvalidGroupId => "The group ID is empty.",
         ErrorCode::GroupIdNotFound => "There is no share group with this ID.",
-        ErrorCode::NonEmptyGroup => {
-            "The group has members. Stop its consumers first. A worker over HTTP counts as one until its locks have ended."
-        }
+        ErrorCode::NonEmptyGroup => "The group has members. Stop its consumers first.",
         ErrorCode::UnknownTopicOrPartition => "The topic or the partition does not exist.",
         ErrorCode::InvalidRequest => "A start offset must be at least 0, or -1 for none.",
         ErrorCode::PolicyViolation => {
@@ -228,9 +225,7 @@ async fn alter_topics(
         topics.push(AlterShareGroupOffsetsResponseTopic { topic_name, topic_id, partitions });
     }
 
-    let group = Arc::from(&*request.group_id);
-    let reset = share_groups::reset(&ctx.broker.coordinators, &group, &offsets);
-    unless_locked(&ctx.broker.features.queues, &group, reset).await?;
+    share_groups::reset(&ctx.broker.coordinators, &Arc::from(&*request.group_id), &offsets).await?;
     Ok(topics)
 }
 
@@ -266,9 +261,9 @@ async fn delete_topics(
     let image = enabled_image(ctx).ok_or(ErrorCode::UnsupportedVersion)?;
     let ids: Vec<_> =
         request.topics.iter().map(|topic| topic_id(&image, &topic.topic_name)).collect();
-    let group = Arc::from(&*request.group_id);
-    let deletion = share_groups::delete(&ctx.broker.coordinators, &group, Some(&ids));
-    let deleted = unless_locked(&ctx.broker.features.queues, &group, deletion).await?;
+    let deleted =
+        share_groups::delete(&ctx.broker.coordinators, &Arc::from(&*request.group_id), Some(&ids))
+            .await?;
     let deleted = BTreeSet::from_iter(deleted);
 
     let responses = request.topics.iter().zip(ids).map(|(topic, id)| {

@@ -416,6 +416,7 @@ fn state_change(g: &mut Samples) -> share::StateChange {
         last: Offset(g.int().into()),
         state,
         delivery_count: g.small(),
+        delay_end: None,
     });
     share::StateChange { start: g.maybe(|g| Offset(g.int().into())), ranges: ranges.into() }
 }

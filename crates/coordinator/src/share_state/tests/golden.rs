@@ -54,6 +54,18 @@ fn each_record() {
 }
 
 #[test]
+fn the_end_of_a_delay_keeps_its_layout() {
+    let mut delayed = range(20, 29, Available, 2);
+    delayed.delay_end = Some(Timestamp(7_000));
+    let change = change(Some(10), &[delayed]);
+    let written = record::update(&key(), &partition(), &change);
+    check("coordinator/share-state-delay", "update", written.value.as_ref().unwrap());
+
+    let read = record::decode(Offset(99), &written.key, written.value.as_ref());
+    assert_eq!(read, Ok((key(), StateRecord::Update(LeaderEpoch(6), change))));
+}
+
+#[test]
 fn invalid_and_newer_records_are_refused() {
     let decode =
         |written: Record| record::decode(Offset::ZERO, &written.key, written.value.as_ref());

@@ -31,7 +31,7 @@ pub(crate) struct DecodedRecords {
 
 /// The records that a request needs from a batch.
 #[derive(Clone, Copy)]
-struct Wanted {
+struct DecodeRequest {
     from: Offset,
     end: Offset,
     bytes_max: usize,
@@ -48,7 +48,7 @@ pub(super) struct Decoder<'a> {
     queues: &'a Queues,
     driver: &'a ShareDriver,
     batches: &'a [Bytes],
-    wanted: Wanted,
+    wanted: DecodeRequest,
     current: Option<Arc<DecodedRecords>>,
 }
 
@@ -61,7 +61,7 @@ impl<'a> Decoder<'a> {
         end: Offset,
         bytes_max: usize,
     ) -> Self {
-        let wanted = Wanted { from: Offset::ZERO, end, bytes_max };
+        let wanted = DecodeRequest { from: Offset::ZERO, end, bytes_max };
         Self { queues, driver, batches, wanted, current: driver.decoded.lock().clone() }
     }
 
@@ -76,7 +76,7 @@ impl<'a> Decoder<'a> {
 
     async fn decode_from(&mut self, from: Offset) -> Result<Arc<DecodedRecords>, ErrorCode> {
         let (header, batch) = self.batch_with(from).ok_or(ErrorCode::CorruptMessage)?;
-        let wanted = Wanted { from, ..self.wanted };
+        let wanted = DecodeRequest { from, ..self.wanted };
         let batch_bytes = batch.len();
         let batch_end = header.next_offset();
         let work = move |limit| decode(&batch, batch_end, wanted, limit);
@@ -115,7 +115,7 @@ impl<'a> Decoder<'a> {
 fn decode(
     batch: &[u8],
     batch_end: Offset,
-    wanted: Wanted,
+    wanted: DecodeRequest,
     decompressed_max: usize,
 ) -> Result<DecodedRecords, DecodeError> {
     let mut decoded =

@@ -31,21 +31,37 @@ pub async fn of(queues: &Queues, group: &Arc<str>, tp: TopicPartition) -> Result
         return Err(ErrorCode::OffsetNotAvailable);
     }
 
-    let key = SharePartitionKey { group: Arc::clone(group), tp };
-    let stored = share_state::describe(&queues.coordinators, key).await?;
-    let start = match stored.and_then(|stored| stored.start) {
-        Some(start) => start.max(partition.log_start()),
-        None => {
+    let describe = |tp| {
+        share_state::describe(
+            &queues.coordinators,
+            SharePartitionKey { group: Arc::clone(group), tp },
+        )
+    };
+    let stored = describe(tp).await?;
+    let log_start = partition.log_start();
+    let start = match stored.map(|stored| stored.start) {
+        Some(Some(start)) => start,
+        // A partition that was added after the group has begun is read from its first record.
+        None if describe(TopicPartition { partition: 0, ..tp }).await?.is_some() => log_start,
+        _ => {
             let reset = group_config(queues, group).offset_reset();
             task::initial_offset(queues, &partition, reset.unwrap_or(OffsetReset::Earliest)).await?
         }
     };
-    let completed = stored.map_or(0, |stored| stored.completed);
-    let open = partition.log.high_watermark().since(start) - completed;
+    let first = start.max(log_start);
 
-    // Only the memory of the leader has locks and delays.
-    let report = queues.loaded(group, tp).and_then(|driver| driver.report());
-    let loaded = report.map(|report| report.records).unwrap_or_default();
+    // Only the memory of the leader has locks, and knows which of the completed records are deleted. Without it, all
+    // deleted ones count as completed, so that the result is never too low.
+    let loaded = queues.loaded(group, tp).and_then(|driver| driver.summary_from(first));
+    let completed = match loaded {
+        Some(loaded) if start < log_start => {
+            loaded.start.since(first) + loaded.completed.cast_signed()
+        }
+        _ => (stored.map_or(0, |stored| stored.completed) - first.since(start)).max(0),
+    };
+    let open = partition.log.high_watermark().since(first) - completed;
+
+    let loaded = loaded.unwrap_or_default();
     let in_flight = loaded.in_flight.cast_signed();
     let delayed = loaded.delayed.cast_signed();
     let waiting = open - in_flight - delayed - loaded.archiving.cast_signed();

@@ -10,8 +10,8 @@ use chronik_protocol::messages::{
     SettleJobsRequest, SettleJobsResponse, SettledReceipt, SettledResult,
 };
 use chronik_security::acl::Operation;
-use chronik_share::{AcknowledgeError, ReceiptHolder, Settlement};
-use chronik_types::{ErrorCode, Offset, TopicId, TopicPartition};
+use chronik_share::{AcknowledgeError, Delay, ReceiptHolder, Settlement};
+use chronik_types::{ErrorCode, Offset, Timestamp, TopicId, TopicPartition};
 
 use super::find_topic;
 use crate::request::context::RequestContext;
@@ -59,7 +59,7 @@ fn apply_all(ctx: &RequestContext, request: &SettleJobsRequest<'_>) -> Option<Ve
     if request.receipts.len() > SettleJobsRequest::RECEIPTS_MAX {
         return None;
     }
-    let settlement = settlement_of(request)?;
+    let settlement = settlement_of(request, ctx.broker.env.clock.wall())?;
     let group = Arc::from(&*request.group_id);
 
     let of_partitions = request.receipts.chunk_by(|a, b| partition_of(a) == partition_of(b));
@@ -72,8 +72,11 @@ fn apply_all(ctx: &RequestContext, request: &SettleJobsRequest<'_>) -> Option<Ve
     Some(of_partitions.map(apply_some).collect())
 }
 
-fn settlement_of(request: &SettleJobsRequest<'_>) -> Option<Settlement> {
-    let delay = u64::try_from(request.delay_ms).ok().map(Duration::from_millis);
+fn settlement_of(request: &SettleJobsRequest<'_>, now: Timestamp) -> Option<Settlement> {
+    let delay = u64::try_from(request.delay_ms).ok().map(|ms| Delay {
+        duration: Duration::from_millis(ms),
+        end: Timestamp(now.0 + i64::from(request.delay_ms)),
+    });
     let reason = request.reason.as_deref().and_then(|text| {
         let end = text.floor_char_boundary(SettleJobsRequest::REASON_BYTES_MAX);
         text.get(..end).map(Arc::from)
@@ -117,7 +120,7 @@ fn apply(
     let driver = queues.loaded(group, tp);
     let settled = driver.and_then(|driver| driver.settle(queues, &config, &records, settlement));
     let settled = settled.ok_or_else(|| {
-        stale("The leader that has locked the record has no locks of this group and partition.")
+        stale("The partition has changed its leader, or the group has no locks in it.")
     })?;
 
     let explained = |error: AcknowledgeError| RequestError::with_message(error.code, error.message);
