@@ -134,6 +134,9 @@ def test_a_generated_client_writes_json_and_finishes_a_job(cluster, description,
     depth = call("queues.get_queue_depth", "workers", "generated").parsed
     assert (depth.waiting, depth.in_flight) == (0, 0)
 
+    instance = call("consumers.create_instance", "readers").parsed.instance_id
+    assert call("consumers.commit", "readers", instance).status_code == 200
+
 
 def test_each_route_follows_the_description(cluster, description):
     api = Api(description, cluster.url, topic="orders", partition=0, group="billing", name="a")

@@ -1,6 +1,6 @@
 //! The bodies of requests, with limits of size and time, and those of responses.
 
-use std::{future::poll_fn, pin::Pin, sync::Arc, time::Duration};
+use std::{fmt, future::poll_fn, pin::Pin, sync::Arc, time::Duration};
 
 use axum::{
     body::{Body, BodyDataStream, HttpBody},
@@ -15,7 +15,10 @@ use axum::{
 use bytes::Bytes;
 use futures_util::stream::{self, StreamExt as _};
 use parking_lot::Mutex;
-use serde::{Deserialize, Serialize, de::DeserializeOwned};
+use serde::{
+    Deserialize, Deserializer, Serialize,
+    de::{DeserializeOwned, IgnoredAny, SeqAccess, Visitor},
+};
 use tokio::time::timeout;
 
 use crate::{
@@ -32,6 +35,8 @@ pub(crate) const BYTES_MAX: usize = 8 << 20;
 pub(crate) const LIST_BYTES_MAX: usize = 512 << 10;
 /// Limit of a body with the settings of an instance or a topic.
 pub(crate) const SETTINGS_BYTES_MAX: usize = 128 << 10;
+/// Limit of the records of a request, and of the headers of a record.
+pub(crate) const ELEMENTS_MAX: usize = 50_000;
 /// The time for a whole body, and for the next part of a stream.
 pub(crate) const TIMEOUT: Duration = Duration::from_secs(30);
 /// The time for which the rest of a refused body is discarded.
@@ -137,6 +142,33 @@ pub(crate) fn parse<'b, T: Deserialize<'b>>(bytes: &'b [u8]) -> Result<T> {
         return Err(ApiError::bad_request("Invalid body: expected a JSON object"));
     }
     serde_json::from_slice(bytes).map_err(|error| ApiError::of_json(&error))
+}
+
+/// A list that ignores its elements after one more than [`ELEMENTS_MAX`], so its user must refuse that length. Short elements
+/// need many times the memory of their text.
+pub(crate) struct Bounded<T>(pub Vec<T>);
+
+impl<'de, T: Deserialize<'de>> Deserialize<'de> for Bounded<T> {
+    fn deserialize<D: Deserializer<'de>>(deserializer: D) -> Result<Self, D::Error> {
+        deserializer.deserialize_seq(Self(Vec::new()))
+    }
+}
+
+impl<'de, T: Deserialize<'de>> Visitor<'de> for Bounded<T> {
+    type Value = Self;
+
+    fn expecting(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
+        formatter.write_str("an array")
+    }
+
+    fn visit_seq<A: SeqAccess<'de>>(mut self, mut elements: A) -> Result<Self, A::Error> {
+        while self.0.len() <= ELEMENTS_MAX {
+            let Some(element) = elements.next_element()? else { return Ok(self) };
+            self.0.push(element);
+        }
+        while elements.next_element::<IgnoredAny>()?.is_some() {}
+        Ok(self)
+    }
 }
 
 /// The text of a response. The types of this crate have a form in JSON.

@@ -64,7 +64,7 @@ pub struct ApiError {
     /// Its first three digits are the status.
     pub(crate) error_code: u32,
     pub(crate) message: String,
-    /// For `Retry-After`, if one second is too short.
+    /// The rest of a throttle, for `Retry-After`.
     #[serde(skip)]
     pub(crate) retry_seconds: Option<u32>,
 }
@@ -128,6 +128,11 @@ impl ApiError {
         let status =
             u16::try_from(digits).ok().and_then(|digits| StatusCode::from_u16(digits).ok());
         status.unwrap_or(StatusCode::INTERNAL_SERVER_ERROR)
+    }
+
+    /// Whether a write was refused because of its user's quota.
+    pub(crate) fn is_throttle(&self) -> bool {
+        self.retry_seconds.is_some()
     }
 
     /// Whether the same request can succeed later.

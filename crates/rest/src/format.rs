@@ -19,7 +19,7 @@ use utoipa::ToSchema;
 use crate::{
     body,
     error::{ApiError, Result, code},
-    text::{text_of, well_formed},
+    text::{Text, text_of, well_formed},
 };
 
 /// Like Java's decoder, it needs no padding.
@@ -151,7 +151,7 @@ pub(crate) fn decode_base64(text: &str) -> Result<Bytes, String> {
 #[derive(Serialize, Deserialize, ToSchema)]
 #[serde(deny_unknown_fields)]
 pub(crate) struct Header {
-    #[serde(alias = "name")]
+    #[serde(alias = "name", deserialize_with = "Text::content")]
     key: String,
     value: Option<String>,
 }
@@ -160,7 +160,7 @@ pub(crate) struct Header {
 #[derive(Deserialize, ToSchema)]
 #[serde(deny_unknown_fields)]
 pub(crate) struct HeaderV3 {
-    #[serde(alias = "key")]
+    #[serde(alias = "key", deserialize_with = "Text::content")]
     name: String,
     value: Option<String>,
 }

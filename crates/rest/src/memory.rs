@@ -6,6 +6,7 @@ use bytes::Bytes;
 use chronik_client::ConsumedRecord;
 use parking_lot::Mutex;
 use prometheus_client::metrics::gauge::Gauge;
+use tokio::sync::Notify;
 
 use crate::{
     body,
@@ -21,6 +22,7 @@ pub(crate) struct Memory {
     used: Arc<Mutex<Used>>,
     capacity: usize,
     gauge: Gauge,
+    lack: Arc<Notify>,
     is_for_streams: bool,
 }
 
@@ -41,7 +43,7 @@ pub(crate) struct Reservation {
 
 impl Memory {
     pub fn new(capacity: usize, gauge: Gauge) -> Self {
-        Self { used: Arc::default(), capacity, gauge, is_for_streams: false }
+        Self { used: Arc::default(), capacity, gauge, lack: Arc::default(), is_for_streams: false }
     }
 
     /// The half that all streams share. They keep their memory for as long as their clients are slow.
@@ -53,6 +55,11 @@ impl Memory {
         Reservation { memory: self.clone(), bytes: 0, held: 0 }
     }
 
+    /// Completes when a request is next refused because all memory is in use.
+    pub async fn next_lack(&self) {
+        self.lack.notified().await;
+    }
+
     fn limit(&self) -> usize {
         if self.is_for_streams { self.capacity / 2 } else { self.capacity }
     }
@@ -60,6 +67,7 @@ impl Memory {
     fn acquire(&self, bytes: usize) -> Result<()> {
         let mut used = self.used.lock();
         if used.total + bytes > self.capacity {
+            self.lack.notify_waiters();
             let text = "Other requests use all of memory.http.bytes; try again.";
             return Err(ApiError::new(code::BUSY, text));
         }

@@ -76,6 +76,7 @@ fn complete(document: &mut OpenApi) {
 
     for (path, operation) in operations(document) {
         set_path_parameters(path, operation);
+        mark_optional_body(operation);
         add_write_formats(operation, &mut components);
         complete_responses(operation);
     }
@@ -97,6 +98,15 @@ fn set_path_parameters(path: &str, operation: &mut Operation) {
                 .schema(Some(ObjectBuilder::new().schema_type(kind)));
             parameters.push(RefOr::T(parameter.build()));
         }
+    }
+}
+
+/// The library would describe an optional body as one that can be `null`, which generated clients then fail to leave out.
+fn mark_optional_body(operation: &mut Operation) {
+    if let Some("commit" | "createInstance") = operation.operation_id.as_deref()
+        && let Some(RefOr::T(body)) = &mut operation.request_body
+    {
+        body.required = None;
     }
 }
 

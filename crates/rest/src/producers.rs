@@ -17,7 +17,7 @@ use chronik_types::ErrorCode;
 use parking_lot::Mutex;
 use tokio::{
     sync::{OwnedMutexGuard, Semaphore, SemaphorePermit},
-    time::timeout,
+    time::{sleep, timeout},
 };
 
 pub(crate) use self::{slow::SlowWrites, throttles::Throttles};
@@ -73,25 +73,28 @@ impl Producers {
         records: &[Placed],
         memory: &Reservation,
     ) -> Result<Vec<Outcome>> {
-        proxy.slow_writes.admit(&self.user, records)?;
+        let slow_writes = &proxy.slow_writes;
         let turn = self.turn(proxy, memory).await?;
-        // The writes before this one can have become slow.
-        proxy.slow_writes.admit(&self.user, records)?;
+        let slow = slow_writes.admit(&self.user, records, memory.bytes(), proxy.now())?;
 
         let outcomes = Mutex::new(vec![None; records.len()]);
-        let mut sending = pin!(timeout(WRITE_TIMEOUT, self.send_all(proxy, records, &outcomes)));
+        let mut sending = pin!(self.send_all(proxy, records, &outcomes));
         let sent = match timeout(SLOW_AFTER, &mut sending).await {
             Ok(sent) => sent,
             Err(_) => {
-                let waiting = unanswered(records, &outcomes);
-                let _slow = proxy.slow_writes.add(&self.user, memory.bytes(), waiting);
+                slow_writes.mark_stuck(&self.user, unanswered(records, &outcomes), proxy.now());
+                let slow = slow.unwrap_or_else(|| slow_writes.add(memory.bytes()));
                 drop(turn);
-                sending.await
+                tokio::select! {
+                    sent = sending => sent,
+                    () = sleep(WRITE_TIMEOUT - SLOW_AFTER) => Ok(()),
+                    () = slow_writes.displacement(slow, &proxy.memory) => Ok(()),
+                }
             }
         };
 
         let outcomes = std::mem::take(&mut *outcomes.lock());
-        if let Ok(Err(error)) = sent
+        if let Err(error) = sent
             && outcomes.iter().all(Option::is_none)
         {
             return Err(error);
@@ -102,24 +105,22 @@ impl Producers {
 
     async fn turn(&self, proxy: &Proxy, memory: &Reservation) -> Result<Turn<'_>> {
         let deadline = proxy.now().after(TURN_TIMEOUT);
-        let mut after_throttle = None;
-        loop {
+        let acquire = async || {
             let acquired = timeout(deadline.since(proxy.now()), self.turns.acquire()).await;
-            let Ok(Ok(of_caller)) = acquired else { return Err(too_many_writes()) };
+            acquired.ok().and_then(Result::ok).ok_or_else(too_many_writes)
+        };
 
-            // The throttle can have begun during the wait for the turn.
-            let throttle = proxy.throttles.of_user(&self.user, proxy.now());
-            let Some(throttle) = throttle.filter(|_| after_throttle.is_none()) else {
-                return Ok(Turn { _of_caller: of_caller, _after_throttle: after_throttle });
-            };
-            drop(of_caller);
+        // The turn comes first, because a throttle can begin during the wait for it.
+        let of_caller = acquire().await?;
+        let Some(throttle) = proxy.throttles.of_user(&self.user, proxy.now()) else {
+            return Ok(Turn { _of_caller: of_caller, _after_throttle: None });
+        };
+        drop(of_caller);
 
-            if proxy.slow_writes.is_full() {
-                return Err(throttle.refusal(proxy.now()));
-            }
-            let _slow = proxy.slow_writes.add(&self.user, memory.bytes(), BTreeSet::new());
-            after_throttle = Some(throttle.pass(proxy, deadline).await?);
-        }
+        let waiting = proxy.slow_writes.try_add(memory.bytes());
+        let _waiting = waiting.ok_or_else(|| throttle.refusal(proxy.now()))?;
+        let after_throttle = throttle.pass(proxy, deadline).await?;
+        Ok(Turn { _of_caller: acquire().await?, _after_throttle: Some(after_throttle) })
     }
 
     async fn send_all(&self, proxy: &Proxy, records: &[Placed], outcomes: &Outcomes) -> Result<()> {
@@ -171,10 +172,13 @@ impl Producers {
         let mut is_usable = true;
         while let Some(acknowledgement) = producer.next().await {
             is_usable &= acknowledgement.result.is_ok();
-            if let Ok(Appended { throttle, .. }) = acknowledgement.result
-                && !throttle.is_zero()
-            {
-                proxy.throttles.extend(&self.user, proxy.now(), throttle);
+            if let Ok(Appended { throttle, .. }) = acknowledgement.result {
+                proxy.slow_writes.mark_working(&self.user, &acknowledgement.partition);
+                // Its connection stays silent for that time, also if the quota is raised.
+                is_usable &= throttle < SLOW_AFTER;
+                if !throttle.is_zero() {
+                    proxy.throttles.extend(&self.user, proxy.now(), throttle);
+                }
             }
 
             let mut outcomes = outcomes.lock();

@@ -2,7 +2,7 @@
 
 use std::borrow::Cow;
 
-use serde::Deserialize;
+use serde::{Deserialize, Deserializer};
 use serde_json::value::RawValue;
 
 /// The length of an escape such as `\ud83d`.
@@ -12,6 +12,13 @@ const ESCAPE_BYTES: usize = 6;
 #[derive(Deserialize)]
 #[serde(try_from = "Box<RawValue>")]
 pub(crate) struct Text(pub String);
+
+impl Text {
+    /// For a field of the type `String`.
+    pub fn content<'de, D: Deserializer<'de>>(deserializer: D) -> Result<String, D::Error> {
+        Ok(Self::deserialize(deserializer)?.0)
+    }
+}
 
 impl TryFrom<Box<RawValue>> for Text {
     type Error = &'static str;

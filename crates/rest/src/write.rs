@@ -23,7 +23,7 @@ use utoipa::ToSchema;
 
 use crate::{
     Proxy, TopicLimits,
-    body::{self, V2},
+    body::{self, Bounded, ELEMENTS_MAX, V2},
     error::{ApiError, Result, code},
     format::{Format, Header},
     keys::{KeyEncoding, NewKey},
@@ -35,12 +35,12 @@ use crate::{
     sessions::Session,
 };
 
-const RECORDS_MAX: usize = 50_000;
 /// The memory of a record, its outcome and its part of the response, and that of a header, beside their bytes.
 const RECORD_BYTES: usize = 400;
 const HEADER_BYTES: usize = 128;
-/// The least that a batch adds to the contents of its only record.
-const BATCH_OVERHEAD_BYTES: usize = 68;
+const BATCH_HEADER_BYTES: usize = 61;
+/// The attributes, the timestamp and the offset of the first record in a batch.
+const RECORD_FIELDS_BYTES: usize = 3;
 /// The time for the automatic creation of a topic.
 const CREATION_TIMEOUT: Duration = Duration::from_secs(2);
 const CREATION_PAUSE: Duration = Duration::from_millis(20);
@@ -52,7 +52,7 @@ const CREATION_PAUSE: Duration = Duration::from_millis(20);
 struct Request<'b> {
     #[serde(borrow)]
     #[schema(value_type = Vec<NewRecord>, min_items = 1, max_items = 50_000)]
-    records: Vec<&'b RawValue>,
+    records: Bounded<&'b RawValue>,
     #[schema(value_type = Option<String>)]
     key_schema: Option<SchemaText>,
     key_schema_id: Option<i32>,
@@ -79,7 +79,8 @@ struct NewRecord<'b> {
     partition: Option<i32>,
     /// Milliseconds since 1970.
     timestamp: Option<i64>,
-    headers: Option<Vec<Header>>,
+    #[schema(value_type = Option<Vec<Header>>)]
+    headers: Option<Bounded<Header>>,
 }
 
 /// A record, and the partition that its sender has chosen.
@@ -272,18 +273,18 @@ fn decode_all(
     now: Timestamp,
     reservation: &mut Reservation,
 ) -> Result<Vec<Decoded>> {
-    if request.records.is_empty() {
+    if request.records.0.is_empty() {
         return Err(ApiError::new(code::UNPROCESSABLE, "The request has no records."));
     }
-    if request.records.len() > RECORDS_MAX {
+    if request.records.0.len() > ELEMENTS_MAX {
         return Err(ApiError::new(
             code::TOO_LARGE,
-            format!("A request has at most {RECORDS_MAX} records."),
+            format!("A request has at most {ELEMENTS_MAX} records."),
         ));
     }
 
-    let mut decoded = Vec::with_capacity(request.records.len());
-    for (index, text) in request.records.iter().enumerate() {
+    let mut decoded = Vec::with_capacity(request.records.0.len());
+    for (index, text) in request.records.0.iter().enumerate() {
         let one = decode(text, format, now).map_err(|error| error.at(index))?;
         reservation.grow(RECORD_BYTES + one.record.headers.len() * HEADER_BYTES)?;
         decoded.push(one);
@@ -301,7 +302,7 @@ fn decode(text: &RawValue, format: Format, now: Timestamp) -> Result<Decoded> {
         timestamp: new.timestamp.map_or(now, Timestamp),
         key: key.encode(format).map_err(|cause| invalid("key", cause))?,
         value: value.map_err(|cause| invalid("value", cause))?,
-        headers: decode_headers(new.headers.into_iter().flatten())?,
+        headers: decode_headers(new.headers.into_iter().flat_map(|list| list.0))?,
     };
     Ok(Decoded { record, partition: new.partition, has_exact_key: key.is_exact() })
 }
@@ -309,8 +310,13 @@ fn decode(text: &RawValue, format: Format, now: Timestamp) -> Result<Decoded> {
 pub(crate) fn decode_headers(
     headers: impl Iterator<Item = Header>,
 ) -> Result<Vec<chronik_client::RecordHeader>> {
-    let decoded: Result<_, String> = headers.map(Header::decode).collect();
-    decoded.map_err(ApiError::bad_request)
+    let decoded: Result<Vec<_>, String> = headers.map(Header::decode).collect();
+    let decoded = decoded.map_err(ApiError::bad_request)?;
+    if decoded.len() > ELEMENTS_MAX {
+        let text = format!("A record has at most {ELEMENTS_MAX} headers.");
+        return Err(ApiError::new(code::TOO_LARGE, text));
+    }
+    Ok(decoded)
 }
 
 /// A topic that gets records.
@@ -385,11 +391,7 @@ fn check_limits(record: &Record, limits: TopicLimits) -> Result<()> {
         return Err(ApiError::bad_request("The topic is compacted, so the record needs a key"));
     }
 
-    let headers =
-        record.headers.iter().flat_map(|header| [Some(&header.key), header.value.as_ref()]);
-    let contents =
-        [record.key.as_ref(), record.value.as_ref()].into_iter().chain(headers).flatten();
-    let bytes = BATCH_OVERHEAD_BYTES + contents.map(Bytes::len).sum::<usize>();
+    let bytes = batch_bytes(record);
     if bytes > limits.batch_bytes_max {
         let text = format!(
             "The record needs {bytes} bytes, but max.message.bytes of the topic is {}",
@@ -398,6 +400,20 @@ fn check_limits(record: &Record, limits: TopicLimits) -> Result<()> {
         return Err(ApiError::new(code::TOO_LARGE, text));
     }
     Ok(())
+}
+
+/// The size of a batch with only this record.
+fn batch_bytes(record: &Record) -> usize {
+    // A varint has seven bits in each byte, and one more bit for its sign.
+    let varint_bytes = |number: usize| (usize::BITS - number.leading_zeros()) as usize / 7 + 1;
+    let with_length = |length: usize| varint_bytes(length) + length;
+
+    let headers =
+        record.headers.iter().flat_map(|header| [Some(&header.key), header.value.as_ref()]);
+    let contents = [record.key.as_ref(), record.value.as_ref()].into_iter().chain(headers);
+    let content_bytes: usize = contents.map(|part| with_length(part.map_or(0, Bytes::len))).sum();
+    let record_bytes = RECORD_FIELDS_BYTES + varint_bytes(record.headers.len()) + content_bytes;
+    BATCH_HEADER_BYTES + with_length(record_bytes)
 }
 
 fn respond(

@@ -271,6 +271,15 @@ impl Cluster for OwnCluster {
         })
     }
 
+    fn next_quota_change(&self) -> BoxFuture<'_, ()> {
+        Box::pin(async {
+            match self.node.read(Node::next_quota_change).await {
+                Ok(change) => change.await,
+                Err(NotRunning) => std::future::pending().await,
+            }
+        })
+    }
+
     fn registry(&self, caller: &Caller) -> Registry {
         self.node.schema_registry(caller.principal.clone(), caller.address)
     }

@@ -48,7 +48,7 @@ struct OffsetList {
 /// Without a body, it commits the positions after the delivered records. A body with `partitions` gets the status 204.
 #[utoipa::path(
     post, path = "/consumers/{group}/instances/{name}/offsets", operation_id = "commit",
-    request_body = Option<Commit>,
+    request_body = Commit,
     responses((status = OK, body = Vec<NamedOffset>, content_type = V2), (status = NO_CONTENT))
 )]
 pub(super) async fn commit(mut turn: Turn, body: Body) -> Result<Response> {

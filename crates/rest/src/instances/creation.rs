@@ -43,7 +43,7 @@ struct InstanceLocation {
 /// An instance ends with its node, and after five minutes without a request. Its requests then get the code 40403.
 #[utoipa::path(
     post, path = "/consumers/{group}", operation_id = "createInstance",
-    request_body = Option<Settings>,
+    request_body = Settings,
     responses((status = OK, body = CreatedInstance, content_type = V2))
 )]
 pub(super) async fn create(

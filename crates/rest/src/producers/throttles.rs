@@ -35,6 +35,11 @@ impl Throttles {
         self.0.lock().get(user).filter(|throttle| throttle.applies(now)).cloned()
     }
 
+    /// After a change of the quotas, the next write of each user finds out whether it is still throttled.
+    pub fn clear(&self) {
+        self.0.lock().clear();
+    }
+
     /// Notes the throttle time of a response.
     pub(super) fn extend(&self, user: &Principal, now: Monotonic, duration: Duration) {
         let mut throttles = self.0.lock();

@@ -26,7 +26,7 @@ pub(super) struct QueueDepth {
     waiting: i64,
     /// They are locked.
     in_flight: i64,
-    /// They wait for the end of a retry delay.
+    /// They wait for the end of a delay.
     delayed: i64,
 }
 

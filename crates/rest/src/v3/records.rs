@@ -19,7 +19,7 @@ use chronik_security::acl::Operation;
 use chronik_types::Timestamp;
 use futures_util::stream::{self, StreamExt as _};
 use serde::{Deserialize, Serialize};
-use tokio::time::timeout;
+use tokio::time::{sleep, timeout};
 use utoipa::ToSchema;
 
 use super::{
@@ -29,7 +29,8 @@ use super::{
     require_json,
 };
 use crate::{
-    Proxy, body,
+    Proxy,
+    body::{self, Bounded},
     error::{ApiError, Result},
     format::{Header, HeaderV3},
     memory::Reservation,
@@ -39,6 +40,7 @@ use crate::{
 
 /// A body that pauses for this time is a stream, whose client waits for the response.
 const STREAM_PAUSE: Duration = Duration::from_millis(500);
+const THROTTLE_PAUSE: Duration = Duration::from_secs(1);
 
 #[derive(Deserialize, ToSchema)]
 #[serde(deny_unknown_fields)]
@@ -47,7 +49,8 @@ struct NewRecord<'b> {
     partition_id: Option<i32>,
     /// RFC 3339.
     timestamp: Option<String>,
-    headers: Option<Vec<HeaderV3>>,
+    #[schema(value_type = Option<Vec<HeaderV3>>)]
+    headers: Option<Bounded<HeaderV3>>,
     #[serde(borrow)]
     key: Option<NewPart<'b>>,
     value: Option<NewPart<'b>>,
@@ -113,9 +116,12 @@ pub(crate) async fn write(
         has_record?;
         let no_record = || ApiError::bad_request("The request has no record.");
         let first = upload.receive().await?.ok_or_else(no_record)?;
-        let result = upload.store(first).await;
+        let mut result = upload.store(&first).await;
         if let Ok(Ok(false)) = timeout(STREAM_PAUSE, upload.objects.has_more()).await {
             return Ok(Json(result?).into_response());
+        }
+        if result.as_ref().is_err_and(ApiError::is_throttle) {
+            result = upload.store_in_stream(first).await;
         }
         first_line = Some(line(result));
     }
@@ -147,7 +153,7 @@ impl Upload {
 
         // A record that is refused does not end the stream, but a text that is no object does.
         let result = match self.receive().await {
-            Ok(received) => self.store(received?).await,
+            Ok(received) => self.store_in_stream(received?).await,
             Err(error) => {
                 self.has_ended = true;
                 Err(error)
@@ -173,23 +179,37 @@ impl Upload {
         Ok(Some(Received { text, reservation }))
     }
 
-    async fn store(&mut self, Received { text, mut reservation }: Received) -> Result<Stored> {
-        let new: NewRecord<'_> = body::parse(&text)?;
+    /// Waits for the end of a throttle. The status of a stream is 200, so its client may not notice a refused record.
+    async fn store_in_stream(&mut self, received: Received) -> Result<Stored> {
+        loop {
+            match self.store(&received).await {
+                Err(error) if error.is_throttle() => tokio::select! {
+                    () = sleep(THROTTLE_PAUSE) => {}
+                    () = self.proxy.stopping() => return Err(ApiError::stopping()),
+                },
+                result => return result,
+            }
+        }
+    }
+
+    async fn store(&mut self, Received { text, reservation }: &Received) -> Result<Stored> {
+        let new: NewRecord<'_> = body::parse(text)?;
         let timestamp = match &new.timestamp {
             Some(text) => parse_time(text)?,
             None => self.proxy.env.clock.wall(),
         };
-        let headers = new.headers.into_iter().flatten().map(Header::from);
+        let headers = new.headers.into_iter().flat_map(|list| list.0).map(Header::from);
         let record =
             Record { timestamp, key: None, value: None, headers: decode_headers(headers)? };
         let mut decoded = Decoded { record, partition: new.partition_id, has_exact_key: false };
 
         let Self { proxy, session, topic, .. } = &*self;
+        let mut converting = proxy.memory.reservation();
         let mut prepared = Vec::new();
         for (part, new) in [(Part::Key, new.key), (Part::Value, new.value)] {
             let Some(new) = new else { continue };
             prepared.push(
-                new.prepare(proxy, session, (topic, part), &mut decoded, &mut reservation).await?,
+                new.prepare(proxy, session, (topic, part), &mut decoded, &mut converting).await?,
             );
         }
 
@@ -211,7 +231,7 @@ impl Upload {
 
         let placed = destination.place(decoded)?;
         let outcome =
-            session.producers.write(proxy, slice::from_ref(&placed), &reservation).await?.pop();
+            session.producers.write(proxy, slice::from_ref(&placed), reservation).await?.pop();
         let (partition, _) = placed;
 
         let outcome = outcome

@@ -1,4 +1,4 @@
-//! What is read can be written again.
+//! Keys and texts that are read and written again.
 
 use serde_json::{Value, json};
 
@@ -47,7 +47,7 @@ fn half_a_surrogate_pair_is_stored_and_read() {
     let (_shell, http) = start("surrogates", &[]);
     http.expect(
         "POST /topics/t",
-        r#"{"records": [{"value": 1}, {"value": {"a": "b\ud83d"}}]}"#,
+        r#"{"records": [{"value": 1, "headers": [{"key": "\ud83d"}]}, {"value": {"a": "b\ud83d"}}]}"#,
         200,
     );
     let read = http.send(READ, "").text();

@@ -155,7 +155,7 @@ fn a_refused_write_registers_no_schema() {
             .to_string()
     };
 
-    let large = write(r#""string""#, json!({"key": 1, "value": "x".repeat(200)}));
+    let large = write(r#""string""#, json!({"key": 1, "value": "x".repeat(118)}));
     avro.refused("POST /topics/t", &large, 413, "max.message.bytes");
     let misplaced = write(r#""string""#, json!({"key": 1, "value": "x", "partition": 7}));
     avro.refused("POST /topics/t", &misplaced, 40402, "partition 7");

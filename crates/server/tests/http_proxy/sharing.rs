@@ -4,8 +4,10 @@ use std::{io::Write as _, sync::mpsc, thread};
 
 use serde_json::json;
 
-use super::{JSON, queues::receive, start, start_three};
-use crate::wait::wait_for;
+use super::{Http, JSON, queues::receive, start, start_three};
+use crate::{program::Cluster, wait::wait_for};
+
+const MEMORY_METRIC: &str = "chronik_http_proxy_memory_used_bytes ";
 
 fn record_of(bytes: usize) -> String {
     json!({"records": [{"value": "x".repeat(bytes)}]}).to_string()
@@ -67,7 +69,7 @@ fn writers_above_their_quota_wait_or_are_refused() {
     http.write("t", 0..1, 1);
     shell.run("chronik quota set client/chronik-http producer_byte_rate=10000");
 
-    // Each writer continues until it is told to come back after more than the time for a turn.
+    // Each writer continues until its throttle is longer than the time for a turn.
     let body = record_of(50_000);
     let (stored, count) = mpsc::channel();
     thread::scope(|scope| {
@@ -96,9 +98,70 @@ fn writers_above_their_quota_wait_or_are_refused() {
 }
 
 #[test]
+fn a_throttle_ends_with_its_quota_and_only_delays_a_stream_of_records() {
+    let (shell, http) = start("stream-quota", &[]);
+    http.write("t", 0..1, 1);
+    shell.run("chronik quota set client/chronik-http producer_byte_rate=1000");
+    http.expect("POST /topics/t", &record_of(500_000), 200);
+    http.refused("POST /topics/t", &record_of(1), 429, "quota");
+
+    let cluster = &http.expect("GET /v3/clusters", "", 200)["data"][0]["cluster_id"];
+    let route = format!("POST /v3/clusters/{}/topics/t/records", cluster.as_str().unwrap());
+    let record = r#"{"value": {"type": "JSON", "data": 1}}"#;
+    http.refused(&route, record, 429, "quota");
+
+    thread::scope(|scope| {
+        let upload = scope.spawn(|| http.send(&route, &record.repeat(3)).text());
+        http.refused(&route, record, 429, "quota");
+        shell.run("chronik quota unset client/chronik-http producer_byte_rate");
+        let lines = upload.join().unwrap();
+        assert_eq!(lines.matches(r#""error_code":200"#).count(), 3, "{lines}");
+    });
+}
+
+#[test]
+fn writes_that_begin_together_at_a_stuck_topic_give_up_their_memory() {
+    let http = Http::new();
+    let admin = Http::new();
+    let admin_listener = format!("admin.listener=127.0.0.1:{}", admin.port);
+    let settings = [&*http.setting(), &admin_listener, "memory.http.bytes=8388608"];
+    let mut cluster = Cluster::start_each("http-stuck-memory", [&settings, &[], &[]]);
+    cluster.run("topic create stuck -p 1 -r 3 -c min.insync.replicas=3");
+    cluster.run("topic create t -p 1 -r 3");
+    cluster.stop(3);
+
+    let body = record_of(500_000);
+    let (sender, results) = mpsc::channel();
+    let mut ended = 0;
+    for _ in 0..5 {
+        let (http, body, sender) = (http.clone(), body.clone(), sender.clone());
+        thread::spawn(move || sender.send(http.send("POST /topics/stuck", &body).status));
+    }
+    let reserved = || {
+        let metrics = admin.send("GET /metrics", "").text();
+        let line = metrics.lines().find_map(|line| line.strip_prefix(MEMORY_METRIC));
+        line.unwrap().parse::<usize>().unwrap()
+    };
+    wait_for("the memory is used up", reserved, |bytes| *bytes > 7_400_000);
+
+    // A quarter of the memory has room for two of them. Without the healthy topic, all five would end together.
+    let write_and_count = || {
+        http.send("POST /topics/t", &body);
+        ended += results.try_iter().count();
+        ended
+    };
+    assert!(wait_for("the others end", write_and_count, |ended| *ended >= 3) < 5);
+    for _ in 0..5 {
+        http.expect("POST /topics/t", &body, 200);
+    }
+}
+
+#[test]
 fn each_route_has_a_limit_that_fits_its_body() {
     let (_shell, http) = start("body-limits", &[]);
     let large = json!({"records": vec![json!({"value": 1}); 50_000]}).to_string();
+    let headers = json!({"records": [{"headers": vec![json!({"key": ""}); 60_000]}]});
+    http.refused("POST /topics/t", &headers.to_string(), 413, "at most 50000 headers");
     for route in ["/consumers/g", "/queues/q/accept", "/queues/q/topics/t/receive"] {
         http.refused(&format!("POST {route}"), &large, 413, "KiB that this route takes");
     }

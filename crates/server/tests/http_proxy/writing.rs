@@ -232,3 +232,12 @@ fn the_status_of_version_3_waits_for_the_end_of_a_finite_body() {
     assert!(!response.contains("200 OK"), "{response}");
     assert_eq!(http.expect("GET /topics/t/partitions/0/offsets", "", 200)["end_offset"], 0);
 }
+
+#[test]
+fn the_proxy_and_the_broker_agree_on_the_size_of_a_record() {
+    let (shell, http) = start("exact-size", &[]);
+    shell.run("chronik topic create t -c max.message.bytes=200");
+    let record = |bytes| json!({"records": [{"value": "x".repeat(bytes)}]}).to_string();
+    http.expect("POST /topics/t", &record(128), 200);
+    http.refused("POST /topics/t", &record(129), 413, "needs 201 bytes");
+}
