@@ -43,7 +43,7 @@ group_table! {
     "share.isolation.level": String = Some("read_uncommitted"), OneOf(&["read_committed", "read_uncommitted"]), [],
         "With read_committed, a share group delivers no records of open or aborted transactions.";
     "share.partition.max.record.locks": Int = Some("2000"), AtLeast(100), ["group.share.partition.max.record.locks"],
-        "The maximum distance between the oldest unfinished and the newest delivered record of a share group in a partition.";
+        "The maximum distance between the oldest unfinished and the newest delivered record of a share group in a partition. With workers over HTTP, the maximum number of unfinished records.";
     "share.record.lock.duration.ms": Int = Some("30000"), AtLeast(1000), ["group.share.record.lock.duration.ms"],
         "The time in which a member of a share group must acknowledge or renew a record.";
     "share.renew.acknowledge.enable": Bool = Some("true"), Any, [],

@@ -16,7 +16,9 @@ use chronik_admin::{
     retention, rights, sizes,
     status::{self, Node},
 };
-use chronik_client::{Client, Isolation, Metadata, PartitionName, Position, Topic, Topics};
+use chronik_client::{
+    Client, GroupListing, GroupType, Isolation, Metadata, PartitionName, Position, Topic, Topics,
+};
 use chronik_types::Monotonic;
 use futures_util::future::join_all;
 use tokio::time::timeout;
@@ -319,24 +321,33 @@ impl Sampler {
         self.snapshot.unchecked.groups = Unchecked::default();
         groups::check_visibility(&self.client, &mut self.snapshot.unchecked.groups).await?;
 
-        let is_empty = |state: Option<&str>| state == Some("Empty");
+        // Only the description of a share group shows its workers over HTTP.
+        let is_empty = |group: &GroupListing| {
+            group.state.as_deref() == Some("Empty") && group.kind != GroupType::Share
+        };
         let mut groups = Vec::with_capacity(listed.len());
         for part in listed.chunks(GROUPS_AT_ONCE) {
-            let used = part.iter().filter(|group| !is_empty(group.state.as_deref()));
+            let used = part.iter().filter(|group| !is_empty(group));
             let ids: Vec<String> = used.map(|group| group.id.clone()).collect();
             let members = match has_details {
                 true => self.read_members(ids).await?,
                 false => HashMap::new(),
             };
             groups.extend(part.iter().map(|group| {
+                let members = is_empty(group)
+                    .then_some(0)
+                    .or_else(|| members.get(&group.id).copied())
+                    .or_else(|| self.snapshot.group(&group.id)?.members);
+                let has_workers = group.kind == GroupType::Share && members > Some(0);
                 GroupState {
                     id: group.id.as_str().into(),
                     kind: group.kind,
-                    state: group.state.clone(),
-                    members: is_empty(group.state.as_deref())
-                        .then_some(0)
-                        .or_else(|| members.get(&group.id).copied())
-                        .or_else(|| self.snapshot.group(&group.id)?.members),
+                    state: if has_workers {
+                        Some("Stable".to_owned())
+                    } else {
+                        group.state.clone()
+                    },
+                    members,
                     ..GroupState::default()
                 }
             }));

@@ -204,11 +204,12 @@ impl SharePartition {
             return config.record_locks_max - len(&window);
         }
 
-        // A delayed record or a long job must not stop the others. Completed ranges count once, or not at all for
-        // workers with receipts. They lie between the unfinished records, so the state stays bounded.
-        let of_completed = i64::from(!self.serves_receipts);
-        let used = |(span, state): (Span, &Delivery)| {
-            if state.is_complete() { of_completed } else { len(&span) }
+        // A delayed record or a long job must not stop the others. Each completed range counts once, which bounds the
+        // state. With receipts, all of them are alike and join, so there is at most one after each unfinished record.
+        let used = |(span, delivery): (Span, &Delivery)| match delivery.is_complete() {
+            false => len(&span),
+            true if self.serves_receipts => 0,
+            true => 1,
         };
         config.record_locks_max - self.ranges.within(window).map(used).sum::<i64>()
     }

@@ -150,7 +150,8 @@ fn stalled(group: &Description) -> Finding {
     if group.group_type() == GroupType::Share {
         let text = format!("The group has {members}, but its start offsets do not advance.");
         let evidence = "A record that is locked or retried holds the start offset. At most \
-                        share.partition.max.record.locks records after it are delivered.";
+                        share.partition.max.record.locks records after it are delivered, except to workers over HTTP, \
+                        which continue until that many are unfinished.";
         return Finding::new(text).evidence(evidence.to_owned());
     }
     let text = format!("The group has {members}, but commits no offsets.");

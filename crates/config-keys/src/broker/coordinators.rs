@@ -91,7 +91,7 @@ broker_table! { COORDINATORS;
     "group.share.max.record.lock.duration.ms": Int = Some("60000"), Between(30000.0, 3600000.0), ReadOnly,
         "The maximum of the group key share.record.lock.duration.ms.";
     "group.share.partition.max.record.locks": Int = Some("2000"), Between(100.0, 10000.0), ReadOnly,
-        "The maximum distance between the oldest unfinished and the newest delivered record of a share group in a partition.";
+        "The maximum distance between the oldest unfinished and the newest delivered record of a share group in a partition. With workers over HTTP, the maximum number of unfinished records.";
     "group.share.min.partition.max.record.locks": Int = Some("100"), Between(100.0, 2000.0), ReadOnly,
         "The minimum of the group key share.partition.max.record.locks.";
     "group.share.max.partition.max.record.locks": Int = Some("4000"), Between(2000.0, 10000.0), ReadOnly,

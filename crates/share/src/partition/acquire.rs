@@ -230,7 +230,12 @@ impl SharePartition {
                 let state = RecordState::Acquired(Lock { member: Arc::clone(member), deadline });
                 let batch_len =
                     if delivery.count == 0 { range.records() } else { delivery.batch_len };
-                Some(Delivery { count: range.delivery_count, batch_len, ..delivery.with(state) })
+                Some(Delivery {
+                    count: range.delivery_count,
+                    batch_len,
+                    delay_end: None,
+                    ..delivery.with(state)
+                })
             });
         }
         selection.selected

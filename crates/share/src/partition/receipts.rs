@@ -168,6 +168,8 @@ fn after_release(
 
 #[cfg(test)]
 mod tests {
+    use chronik_coordinator::share_state::StoredState;
+
     use super::*;
     use crate::AcquireLimits;
     use crate::partition::tests::CONFIG;
@@ -177,6 +179,7 @@ mod tests {
         config: ShareConfig,
         now: Monotonic,
         deliveries: u8,
+        stored: StoredState,
     }
 
     impl Queue {
@@ -184,7 +187,7 @@ mod tests {
             let now = Monotonic::default();
             let mut share = SharePartition::load(Offset::ZERO, &[], now, Timestamp(0), &config);
             share.serve_receipts();
-            Self { share, config, now, deliveries: 0 }
+            Self { share, config, now, deliveries: 0, stored: StoredState::default() }
         }
 
         /// The holder, the offset and the delivery count of the next record.
@@ -204,7 +207,7 @@ mod tests {
         fn settle(&mut self, holder: &ReceiptHolder, offset: i64, settlement: Settlement) -> bool {
             let result =
                 self.share.settle(holder, Offset(offset), &settlement, self.now, &self.config);
-            self.share.begin_write();
+            self.stored.merge(&self.share.begin_write());
             self.share.end_write(true);
             result.is_ok()
         }
@@ -265,6 +268,21 @@ mod tests {
             |time| SharePartition::load(Offset::ZERO, &stored, now, Timestamp(time), &CONFIG);
         assert_eq!(load(5_000).next_deadline(), Some(now.after(Duration::from_secs(2))));
         assert_eq!(load(9_000).summary(&CONFIG).delayed, 0);
+        assert!(load(5_000).serves_receipts);
+    }
+
+    #[test]
+    fn the_state_behind_a_long_job_does_not_grow_with_mixed_outcomes() {
+        let mut queue = Queue::new(CONFIG);
+        queue.take();
+        let release = Settlement::Release { delay: None, reason: None };
+        let outcomes =
+            [Settlement::Accept, release, Settlement::Accept, Settlement::Reject { reason: None }];
+        for outcome in outcomes.iter().cycle().take(1_000) {
+            let (holder, offset, _) = queue.take();
+            assert!(queue.settle(&holder, offset, outcome.clone()));
+        }
+        assert_eq!((queue.share.ranges.iter().count(), queue.stored.ranges.len()), (2, 1));
     }
 
     #[test]

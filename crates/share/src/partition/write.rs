@@ -11,6 +11,18 @@ use crate::ranges::{
 };
 use crate::{Counts, ShareConfig, mutations};
 
+/// With receipts, each completed record is stored and kept as this, whatever its outcome and its attempts were. Any number
+/// of them can follow an unfinished record, so they must join into one range. The store ranks this state above all others.
+const COMPLETED: Delivery = Delivery {
+    state: RecordState::Archived,
+    count: 1,
+    batch_len: 0,
+    write: WriteStatus::Written,
+    pending: None,
+    reason: None,
+    delay_end: None,
+};
+
 impl SharePartition {
     /// A share partition with the stored state. Records between the ranges are available. The retry delays of the group
     /// start again, because only the ends of workers' delays are stored. `wall_time` is the time of day at `now`.
@@ -28,7 +40,8 @@ impl SharePartition {
             ranges,
             next_deadline: None,
             has_unwritten: false,
-            serves_receipts: false,
+            // Otherwise a delayed job would stop the members of the group until a worker with receipts comes.
+            serves_receipts: stored.iter().any(|range| range.delay_end.is_some()),
             counts,
         };
 
@@ -36,7 +49,7 @@ impl SharePartition {
             let span = range.first..range.last.next();
             let count = range.delivery_count;
             let rest_ms = range.delay_end.map(|end| end.millis_since(wall_time));
-            let rest = rest_ms.and_then(|ms| u64::try_from(ms).ok()).map(Duration::from_millis);
+            let rest = rest_ms.map(|ms| Duration::from_millis(u64::try_from(ms).unwrap_or(0)));
             let state = match range.state {
                 StoredDelivery::Available => match rest {
                     Some(rest) => after_delay(rest, now),
@@ -97,7 +110,11 @@ impl SharePartition {
                 continue;
             }
 
-            let next = stored(&span, delivery);
+            let next = if self.serves_receipts && delivery.is_complete() {
+                stored(&span, &COMPLETED)
+            } else {
+                stored(&span, delivery)
+            };
             if let Some(previous) = ranges.last_mut()
                 && previous.last.next() == next.first
                 && previous.state == next.state
@@ -115,15 +132,19 @@ impl SharePartition {
     /// Applies the result of the write in flight. After a failure, the records of its acknowledgements are acquired
     /// again, and its other changes become part of the next write.
     pub fn end_write(&mut self, is_written: bool) {
+        let serves_receipts = self.serves_receipts;
+        let confirmed = |delivery: &Delivery| {
+            if serves_receipts && delivery.is_complete() { COMPLETED } else { written(delivery) }
+        };
         self.change(self.ranges.all(), |counts, records, delivery| {
             if delivery.write != WriteStatus::Writing {
                 return None;
             }
             Some(match (is_written, &delivery.pending) {
-                (true, None) => written(delivery),
+                (true, None) => confirmed(delivery),
                 (true, Some(pending)) => {
                     count_outcome(counts, records, pending.outcome, &delivery.state);
-                    written(delivery)
+                    confirmed(delivery)
                 }
                 (false, None) => delivery.changed_to(delivery.state.clone()),
                 (false, Some(pending)) => {

@@ -50,14 +50,17 @@ pub async fn of(queues: &Queues, group: &Arc<str>, tp: TopicPartition) -> Result
     };
     let first = start.max(log_start);
 
-    // Only the memory of the leader has locks, and knows which of the completed records are deleted. Without it, all
-    // deleted ones count as completed, so that the result is never too low.
-    let loaded = queues.loaded(group, tp).and_then(|driver| driver.summary_from(first));
+    // Only the memory of the leader has locks and delays. The check ends them if the group was reset since.
+    let driver = queues.loaded(group, tp);
+    driver.iter().for_each(|driver| driver.request_check());
+    let loaded = driver.and_then(|driver| driver.summary_from(first));
+
+    // The store counts the completed records from `start` on, and so also deleted ones. Without a loaded state, assume
+    // that each deleted record is among them. That can make the depth too high, but never too low.
+    let deleted = first.since(start);
     let completed = match loaded {
-        Some(loaded) if start < log_start => {
-            loaded.start.since(first) + loaded.completed.cast_signed()
-        }
-        _ => (stored.map_or(0, |stored| stored.completed) - first.since(start)).max(0),
+        Some(loaded) if deleted > 0 => loaded.start.since(first) + loaded.completed.cast_signed(),
+        _ => (stored.map_or(0, |stored| stored.completed) - deleted).max(0),
     };
     let open = partition.log.high_watermark().since(first) - completed;
 
