@@ -53,4 +53,7 @@ pub use chronik_monitoring::metrics::clients::{ClientName, ClientReport, Usage};
 pub use chronik_monitoring::metrics::disk_times::DiskTimes;
 pub use chronik_monitoring::metrics::recent_requests::{ApiLatency, Latency, SlowRequest};
 
+/// The client ID of the HTTP proxy, by which quotas and the lists of clients know it.
+pub const HTTP_CLIENT_ID: &str = "chronik-http";
+
 pub(crate) use broker::{Broker, NodeEndpoint};

@@ -45,6 +45,7 @@ use chronik_metadata::DiskSpeed;
 use chronik_monitoring::{event_log, metrics};
 use chronik_security::Caller;
 use chronik_security::acl::Action;
+use chronik_security::quota::Quota;
 use chronik_types::BrokerId;
 use parking_lot::Mutex;
 use prometheus_client::collector::Collector;
@@ -53,6 +54,7 @@ use tokio::sync::watch;
 use tokio::task::JoinHandle;
 
 use crate::Broker;
+use crate::HTTP_CLIENT_ID;
 use crate::node::broker_lifecycle::Lifecycle;
 
 /// Time limit for the transfer of leaderships before a shutdown. Acknowledged data is on disk in any case.
@@ -154,15 +156,13 @@ impl Node {
         self.broker.has_release_14_level()
     }
 
-    /// Completes when a quota of any client next changes.
-    pub fn next_quota_change(&self) -> impl Future<Output = ()> + use<> {
-        let mut committed = self.broker.committed.clone();
-        let known = committed.borrow().image.quotas().clone();
-        async move {
-            if committed.wait_for(|now| *now.image.quotas() != known).await.is_err() {
-                std::future::pending().await
-            }
-        }
+    /// The `producer_byte_rate` of a user at the HTTP proxy.
+    #[must_use]
+    pub fn http_write_quota(&self, user: &str) -> Option<f64> {
+        let committed = self.broker.committed.borrow();
+        let limit =
+            committed.image.quotas().limit(Quota::ProducerByteRate, user, HTTP_CLIENT_ID)?;
+        Some(limit.rate)
     }
 
     /// The schema registry.

@@ -64,6 +64,8 @@ pub struct Connection {
     pub rights: Mutex<ClientRights>,
     /// A value that the service keeps for as long as the connection exists.
     pub attachment: OnceLock<Box<dyn Any + Send + Sync>>,
+    /// Set for a connection in memory, which only a node can open.
+    pub(crate) of_caller: OnceLock<()>,
     software: OnceLock<ClientSoftware>,
     principal: OnceLock<Principal>,
     /// The time in milliseconds for which the connection task must not read; 0 if it has started to wait.
@@ -106,6 +108,7 @@ impl Connection {
             login: Mutex::default(),
             rights: Mutex::new(ClientRights::new(Principal::anonymous(), peer.ip())),
             attachment: OnceLock::new(),
+            of_caller: OnceLock::new(),
             software: OnceLock::new(),
             principal: OnceLock::new(),
             throttle_ms: AtomicU64::new(0),
@@ -122,6 +125,11 @@ impl Connection {
     #[must_use]
     pub fn detached(peer: SocketAddr, listener: ListenerInfo) -> Arc<Self> {
         Arc::new(Self::new(0, peer, Arc::new(listener), Timestamp::NONE, None))
+    }
+
+    /// Whether a node has opened it for the user of an HTTP listener.
+    pub fn is_of_caller(&self) -> bool {
+        self.of_caller.get().is_some()
     }
 
     /// The client software; `None` before the client has sent it.

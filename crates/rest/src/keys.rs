@@ -1,6 +1,6 @@
 //! Keys that the format of a reader cannot show exactly.
 //!
-//! **Invariant:** a write with the members `key`, `key_encoding` and `key_text` of a read has the bytes of that key. With
+//! **Invariant:** a write with the members of a read whose names begin with `key` has the bytes of that key. With
 //! other bytes, a tombstone would delete nothing.
 
 use base64::{Engine as _, engine::general_purpose::STANDARD};
@@ -17,6 +17,9 @@ use crate::{
     format::{Format, decode_base64},
     text::{text_of, well_formed},
 };
+
+/// The magic byte and the schema ID.
+const SCHEMA_PREFIX_BYTES: usize = 5;
 
 /// The meaning of a `key` that is a string in place of the format of its record.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
@@ -40,6 +43,9 @@ pub(crate) struct ShownKey {
     /// Only for a key in JSON that a client or a write could spell differently, such as one with spaces or a long number.
     #[serde(skip_serializing_if = "Option::is_none")]
     key_text: Option<String>,
+    /// The bytes of a key with a schema: with `details`, or if a client or a write could spell it differently.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    key_base64: Option<String>,
 }
 
 /// The members of a record in a write.
@@ -47,14 +53,28 @@ pub(crate) struct NewKey<'b> {
     pub key: Option<&'b RawValue>,
     pub encoding: Option<KeyEncoding>,
     pub text: Option<&'b RawValue>,
+    pub base64: Option<&'b RawValue>,
 }
 
 impl ShownKey {
     /// A key that has the format.
-    pub fn decoded(format: Format, stored: &[u8], key: Box<RawValue>) -> Self {
+    pub fn decoded(format: Format, stored: &[u8], key: Box<RawValue>, has_details: bool) -> Self {
         let is_respelled = format == Format::Json && !keeps_its_spelling(stored);
         let key_text = is_respelled.then(|| String::from_utf8_lossy(stored).into_owned());
-        Self { key: Some(key), key_encoding: None, key_text }
+
+        // The bytes also have the schema ID, which a reader can learn in no other way.
+        let needs_bytes = match format {
+            Format::Binary | Format::Json => false,
+            _ if has_details => true,
+            Format::JsonSchema => {
+                !stored.get(SCHEMA_PREFIX_BYTES..).is_some_and(keeps_its_spelling)
+            }
+            Format::Avro | Format::Protobuf => {
+                !serde_json::from_str(key.get()).is_ok_and(|value| survives_javascript(&value))
+            }
+        };
+        let key_base64 = needs_bytes.then(|| STANDARD.encode(stored));
+        Self { key: Some(key), key_encoding: None, key_text, key_base64 }
     }
 
     pub fn text_or_base64(stored: &[u8]) -> Self {
@@ -69,17 +89,24 @@ impl ShownKey {
     }
 
     fn encoded(text: &str, encoding: KeyEncoding) -> Self {
-        Self { key: to_raw_value(text).ok(), key_encoding: Some(encoding), key_text: None }
+        Self { key: to_raw_value(text).ok(), key_encoding: Some(encoding), ..Self::default() }
     }
 }
 
 impl NewKey<'_> {
     /// Whether the format of the request and its key schema do not apply.
     pub fn is_exact(&self) -> bool {
-        self.encoding.is_some() || self.text.is_some()
+        self.encoding.is_some() || self.text.is_some() || self.base64.is_some()
     }
 
     pub fn encode(&self, format: Format) -> Result<Option<Bytes>, String> {
+        if let Some(base64) = self.base64 {
+            if self.encoding.is_some() || self.text.is_some() {
+                return Err("`key_base64` excludes `key_encoding` and `key_text`".to_owned());
+            }
+            return decode_base64(&text_of(base64)?).map(Some);
+        }
+
         let encoded = match (self.key, self.encoding, self.text) {
             (None, _, None) => return Ok(None),
             (Some(key), None, None) => format.encode(key)?,
@@ -132,9 +159,13 @@ fn spelled(key: Option<&RawValue>, text: String) -> Result<Bytes, String> {
     Ok(text.into())
 }
 
-/// The parser of a client can have rounded a number.
+/// The parser of a client can have rounded a number of the first.
 fn is_same_value(first: &Value, second: &Value) -> bool {
     match (first, second) {
+        (Value::Number(first), Value::Number(second)) if !first.is_f64() && !second.is_f64() => {
+            let rounded = second.as_f64().map(|number| number.to_string());
+            first == second || rounded == Some(first.to_string())
+        }
         (Value::Number(first), Value::Number(second)) => {
             let numbers = first.as_f64().zip(second.as_f64());
             numbers.is_some_and(|(a, b)| (a - b).abs() <= 2.0 * f64::EPSILON * a.abs())
@@ -174,7 +205,7 @@ mod tests {
         let encoded = |key: &str, text: &str| {
             let key = serde_json::from_str(key).unwrap();
             let text = to_raw_value(text).unwrap();
-            NewKey { key, encoding: None, text: Some(&text) }.encode(Format::Json)
+            NewKey { key, encoding: None, text: Some(&text), base64: None }.encode(Format::Json)
         };
 
         assert_eq!(encoded(r#"{"a":1}"#, r#" {"a": 1}"#).unwrap().unwrap(), r#" {"a": 1}"#);
@@ -187,6 +218,8 @@ mod tests {
             encoded(r#"{"2":2,"b":1}"#, r#"{"b":1.0,"2":2}"#).unwrap().unwrap(),
             r#"{"b":1.0,"2":2}"#
         );
+        assert!(encoded("1541815603606036500", "1541815603606036481").is_ok());
+        assert!(encoded("1541815603606036482", "1541815603606036481").is_err());
         assert!(encoded(r#"{"a":2}"#, r#"{"a": 1}"#).is_err());
         assert!(encoded(r#""ann""#, "ann").is_err());
     }

@@ -110,8 +110,8 @@ pub trait Cluster: Send + Sync {
     /// Completes when the cluster next stops listing this node, which a pause or a lost link can cause.
     fn next_fencing(&self) -> BoxFuture<'_, ()>;
 
-    /// Completes when a quota of any client next changes.
-    fn next_quota_change(&self) -> BoxFuture<'_, ()>;
+    /// The `producer_byte_rate` of the user with this name.
+    fn write_quota<'c>(&'c self, user: &'c str) -> BoxFuture<'c, Option<f64>>;
 
     /// The schema registry with the rights of the caller.
     fn registry(&self, caller: &Caller) -> chronik_admin::schemas::Registry;
@@ -248,7 +248,6 @@ impl Proxy {
         let routes = self.routes();
         let mut expiries = interval(EXPIRY_INTERVAL);
         let mut fencing = self.cluster.next_fencing();
-        let mut quota_change = self.cluster.next_quota_change();
         let mut tasks = JoinSet::new();
         loop {
             tokio::select! {
@@ -268,10 +267,6 @@ impl Proxy {
                         tasks.spawn(leaving);
                     }
                     fencing = self.cluster.next_fencing();
-                }
-                () = &mut quota_change => {
-                    quota_change = self.cluster.next_quota_change();
-                    self.throttles.clear();
                 }
                 Some(_) = tasks.join_next() => {}
             }

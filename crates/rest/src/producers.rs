@@ -112,7 +112,7 @@ impl Producers {
 
         // The turn comes first, because a throttle can begin during the wait for it.
         let of_caller = acquire().await?;
-        let Some(throttle) = proxy.throttles.of_user(&self.user, proxy.now()) else {
+        let Some(throttle) = proxy.throttles.of_user(proxy, &self.user).await else {
             return Ok(Turn { _of_caller: of_caller, _after_throttle: None });
         };
         drop(of_caller);
@@ -174,10 +174,10 @@ impl Producers {
             is_usable &= acknowledgement.result.is_ok();
             if let Ok(Appended { throttle, .. }) = acknowledgement.result {
                 proxy.slow_writes.mark_working(&self.user, &acknowledgement.partition);
-                // Its connection stays silent for that time, also if the quota is raised.
+                // Until an upgrade is finished, its connection stays silent for that time.
                 is_usable &= throttle < SLOW_AFTER;
                 if !throttle.is_zero() {
-                    proxy.throttles.extend(&self.user, proxy.now(), throttle);
+                    proxy.throttles.extend(proxy, &self.user, throttle).await;
                 }
             }
 

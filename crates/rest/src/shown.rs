@@ -62,7 +62,7 @@ impl View {
         let key = match self.decode(consumed, Part::Key).await {
             Err(error) if error.is_temporary() => return Err(error),
             Err(_) => ShownKey::text_or_base64(stored_key),
-            Ok(Some(key)) => ShownKey::decoded(self.format, stored_key, key),
+            Ok(Some(key)) => ShownKey::decoded(self.format, stored_key, key, self.has_details),
             Ok(None) => ShownKey::default(),
         };
         Ok(self.record(consumed, key, value))

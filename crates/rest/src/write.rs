@@ -73,6 +73,9 @@ struct NewRecord<'b> {
     /// The exact text of the key. If `key` is set too, both must be the same JSON value.
     #[schema(value_type = Option<String>)]
     key_text: Option<&'b RawValue>,
+    /// The exact bytes of the key. With them, `key` is ignored.
+    #[schema(value_type = Option<String>)]
+    key_base64: Option<&'b RawValue>,
     /// Null is a tombstone.
     #[schema(value_type = Option<Value>)]
     value: Option<&'b RawValue>,
@@ -295,7 +298,12 @@ fn decode_all(
 fn decode(text: &RawValue, format: Format, now: Timestamp) -> Result<Decoded> {
     let new: NewRecord<'_> = body::parse(text.get().as_bytes())?;
     let invalid = |name: &str, cause| ApiError::bad_request(format!("Invalid {name}: {cause}"));
-    let key = NewKey { key: new.key, encoding: new.key_encoding, text: new.key_text };
+    let key = NewKey {
+        key: new.key,
+        encoding: new.key_encoding,
+        text: new.key_text,
+        base64: new.key_base64,
+    };
     let value = new.value.map(|json| format.encode(json)).transpose();
 
     let record = Record {

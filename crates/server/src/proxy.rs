@@ -21,7 +21,7 @@ use axum::{
     response::{IntoResponse, Response},
 };
 use chronik_admin::schemas::Registry;
-use chronik_broker::{CallerError, HttpLogins, Node};
+use chronik_broker::{CallerError, HTTP_CLIENT_ID, HttpLogins, Node};
 use chronik_config::{HttpProxy, NodeConfig};
 use chronik_config_keys::TimestampType;
 use chronik_env::{DecompressionBudget, Env};
@@ -40,8 +40,6 @@ use crate::{
     options,
 };
 
-/// The client ID of its requests, by which quotas and the lists of clients know it.
-const CLIENT_ID: &str = "chronik-http";
 const NO_CERTIFICATE: &str = "Unauthorized: this cluster requires a client certificate; the proxy requests one with \
                               http.proxy.listener=https://HOST:PORT and listener.name.http_proxy.ssl.client.auth=required";
 
@@ -223,7 +221,7 @@ impl Cluster for OwnCluster {
                 return Err(ApiError::new(code::UNAVAILABLE, text));
             }
 
-            let mut options = self.listener.with_caller(&self.node, CLIENT_ID, caller.clone());
+            let mut options = self.listener.with_caller(&self.node, HTTP_CLIENT_ID, caller.clone());
             options.connection.decompression = Some(Arc::clone(&self.decompression));
             Ok(options)
         })
@@ -271,13 +269,8 @@ impl Cluster for OwnCluster {
         })
     }
 
-    fn next_quota_change(&self) -> BoxFuture<'_, ()> {
-        Box::pin(async {
-            match self.node.read(Node::next_quota_change).await {
-                Ok(change) => change.await,
-                Err(NotRunning) => std::future::pending().await,
-            }
-        })
+    fn write_quota<'c>(&'c self, user: &'c str) -> BoxFuture<'c, Option<f64>> {
+        Box::pin(async { self.node.read(|node| node.http_write_quota(user)).await.ok()? })
     }
 
     fn registry(&self, caller: &Caller) -> Registry {

@@ -12,14 +12,15 @@ use std::time::Duration;
 
 use chronik_controller::{MutatingClient, Request, Response};
 use chronik_core::controller::ControllerError;
+use chronik_protocol::api::ApiKey;
 use chronik_protocol::codec::Encode;
 use chronik_security::quota::{BucketKey, Buckets, Quota, QuotaIndex, Rate, Windows};
 use chronik_types::Monotonic;
 use parking_lot::Mutex;
 
-use crate::mutations;
 use crate::request::context::RequestContext;
 use crate::request::processing_time;
+use crate::{HTTP_CLIENT_ID, mutations};
 
 /// See the module.
 pub(crate) struct ClientQuotas {
@@ -125,8 +126,19 @@ impl RequestContext {
         }
         if let Ok(wait @ 1..) = u64::try_from(*throttle_time_ms) {
             self.count_usage(|usage| usage.throttled_ms += wait);
-            self.connection.throttle(Duration::from_millis(wait));
+            if !self.is_throttled_by_proxy() {
+                self.connection.throttle(Duration::from_millis(wait));
+            }
         }
+    }
+
+    /// The HTTP proxy delays the next write of the user itself. On a silent connection, the rest of the current write
+    /// would time out, and then be stored behind later ones. The proxy of an earlier release does not delay.
+    fn is_throttled_by_proxy(&self) -> bool {
+        self.api_key == ApiKey::Produce
+            && self.connection.is_of_caller()
+            && self.client_id.as_deref() == Some(HTTP_CLIENT_ID)
+            && self.broker.has_release_14_level()
     }
 
     fn limit(&self, quota: Quota) -> Option<(f64, BucketKey)> {

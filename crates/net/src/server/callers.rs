@@ -138,6 +138,7 @@ impl ServerContext {
         let info = Arc::new(ListenerInfo { sasl: false, internal: false, ..info.clone() });
         add(&self.metrics.accepted, 1);
         let connection = self.connections.add(peer, &info, &*self.clock);
+        connection.of_caller.get_or_init(|| ());
         if let Some(principal) = principal {
             connection.set_principal(principal);
         }

@@ -118,7 +118,8 @@ impl SlowWrites {
     pub(super) async fn displacement(&self, write: SlowWrite, memory: &Memory) {
         loop {
             memory.next_lack().await;
-            if self.totals.lock().bytes - write.bytes >= self.bytes_max {
+            let bytes_of_others = self.totals.lock().bytes - write.bytes;
+            if bytes_of_others >= self.bytes_max {
                 return;
             }
         }

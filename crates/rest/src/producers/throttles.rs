@@ -1,7 +1,7 @@
 //! Makes the writes of a user wait after it has exceeded a quota.
 //!
-//! A broker only stops reading the connection of the write that it throttles. The proxy has many, so the next write would
-//! either escape the quota on another one, or time out on that one.
+//! A broker throttles a Kafka client by not reading its connection. The proxy has many, so the next write would escape the
+//! quota on another one. Brokers therefore only report the time, and the proxy waits.
 
 use std::{collections::HashMap, sync::Arc, time::Duration};
 
@@ -28,26 +28,30 @@ pub(crate) struct Throttles(Mutex<HashMap<Principal, Arc<Throttle>>>);
 pub(super) struct Throttle {
     end: Mutex<Monotonic>,
     queue: Arc<tokio::sync::Mutex<()>>,
+    /// The quota of the user at its start. Another quota ends it, because one that was far too low can cause hours.
+    quota: Option<f64>,
 }
 
 impl Throttles {
-    pub(super) fn of_user(&self, user: &Principal, now: Monotonic) -> Option<Arc<Throttle>> {
-        self.0.lock().get(user).filter(|throttle| throttle.applies(now)).cloned()
-    }
-
-    /// After a change of the quotas, the next write of each user finds out whether it is still throttled.
-    pub fn clear(&self) {
-        self.0.lock().clear();
+    pub(super) async fn of_user(&self, proxy: &Proxy, user: &Principal) -> Option<Arc<Throttle>> {
+        let known = self.0.lock().get(user).cloned();
+        let throttle = known.filter(|throttle| throttle.applies(proxy.now()))?;
+        (throttle.quota == proxy.cluster.write_quota(user.name()).await).then_some(throttle)
     }
 
     /// Notes the throttle time of a response.
-    pub(super) fn extend(&self, user: &Principal, now: Monotonic, duration: Duration) {
+    pub(super) async fn extend(&self, proxy: &Proxy, user: &Principal, duration: Duration) {
+        let quota = proxy.cluster.write_quota(user.name()).await;
+        let now = proxy.now();
         let mut throttles = self.0.lock();
         throttles.retain(|_, throttle| throttle.applies(now) || Arc::strong_count(throttle) > 1);
 
-        let new = || Arc::new(Throttle { end: Mutex::new(now), queue: Arc::default() });
-        let mut end = throttles.entry(user.clone()).or_insert_with(new).end.lock();
-        *end = now.after(duration).max(*end);
+        let same = throttles.remove(user).filter(|throttle| throttle.quota == quota);
+        let new = || Arc::new(Throttle { end: Mutex::new(now), queue: Arc::default(), quota });
+        let throttle = same.unwrap_or_else(new);
+        let end = now.after(duration).max(*throttle.end.lock());
+        *throttle.end.lock() = end;
+        throttles.insert(user.clone(), throttle);
     }
 }
 

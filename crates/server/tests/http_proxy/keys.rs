@@ -43,6 +43,24 @@ fn a_key_with_an_encoding_needs_no_schema() {
 }
 
 #[test]
+fn a_key_with_a_schema_has_its_bytes_if_a_client_could_change_it() {
+    let (_shell, http) = start("schema-keys", &[]);
+    let avro = http.with("Content-Type: application/vnd.kafka.avro.v2+json");
+    let avro = avro.with("Accept: application/vnd.kafka.avro.v2+json");
+    let long: i64 = 1_541_815_603_606_036_481;
+    let body = json!({"key_schema": r#""long""#, "records": [{"key": 7}, {"key": long}]});
+    avro.expect("POST /topics/t", &body.to_string(), 200);
+
+    let read = avro.expect(READ, "", 200);
+    assert!(read[0]["key_base64"].is_null());
+    assert_eq!(avro.expect(&format!("{READ}&details=true"), "", 200)[0]["key_base64"], "AAAAAAEO");
+
+    let tombstone = json!({"key": long + 19, "key_base64": read[1]["key_base64"]});
+    avro.expect("POST /topics/t", &json!({"records": [tombstone]}).to_string(), 200);
+    assert_eq!(avro.expect(READ, "", 200)[2]["key"], long);
+}
+
+#[test]
 fn half_a_surrogate_pair_is_stored_and_read() {
     let (_shell, http) = start("surrogates", &[]);
     http.expect(

@@ -102,7 +102,11 @@ fn a_throttle_ends_with_its_quota_and_only_delays_a_stream_of_records() {
     let (shell, http) = start("stream-quota", &[]);
     http.write("t", 0..1, 1);
     shell.run("chronik quota set client/chronik-http producer_byte_rate=1000");
-    http.expect("POST /topics/t", &record_of(500_000), 200);
+
+    // The later batches of a request do not wait behind the throttle of its first.
+    let batches = vec![json!({"value": "x".repeat(900_000)}); 3];
+    http.expect("POST /topics/t", &json!({"records": batches}).to_string(), 200);
+    shell.run("chronik quota set user/other producer_byte_rate=5000");
     http.refused("POST /topics/t", &record_of(1), 429, "quota");
 
     let cluster = &http.expect("GET /v3/clusters", "", 200)["data"][0]["cluster_id"];

@@ -14,6 +14,7 @@ use chronik_types::ErrorCode;
 
 use super::describe::describe_each;
 use super::is_enabled;
+use crate::HTTP_CLIENT_ID;
 use crate::request::context::RequestContext;
 
 /// The image for a request; `None` if share groups are not enabled.
@@ -74,7 +75,7 @@ fn http_member(topics: &[&Arc<Topic>], epoch: i32) -> ShareGroupDescribeMember<'
         member_id: "http-workers".into(),
         rack_id: None,
         member_epoch: epoch,
-        client_id: "chronik-http".into(),
+        client_id: HTTP_CLIENT_ID.into(),
         client_host: "any node".into(),
         subscribed_topic_names: topics.iter().map(|topic| topic.name.to_string().into()).collect(),
         assignment: DescribedAssignment { topic_partitions: topics.iter().map(assigned).collect() },
