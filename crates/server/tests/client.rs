@@ -207,10 +207,11 @@ fn a_share_consumer_follows_leaders_and_receives_no_confirmed_record_again() {
             ["offsets.topic.num.partitions=1", "share.coordinator.state.topic.num.partitions=1"];
         let mut cluster = Cluster::start(3, &settings).await;
         let client = connect(&cluster).await;
-        create(&client, "t", 3, 3).await;
+        // In this order, each leader of the topic has the setting.
         let earliest = [("share.auto.offset.reset".to_owned(), Some("earliest".to_owned()))];
         let group = chronik_admin::settings::Target::Group("g".to_owned());
         chronik_admin::settings::alter(&client, &group, &earliest, false).await.unwrap();
+        create(&client, "t", 3, 3).await;
         let mut producer = Producer::new(&client, ProducerOptions::default()).await.unwrap();
         for value in 0..RECORDS {
             producer

@@ -175,7 +175,10 @@ fn controllers_and_brokers_can_be_separate_nodes() {
         cluster.add(4, "broker", &[]).await;
         cluster.add(5, "broker", &[]).await;
         created(cluster.node(4), "there").await;
-        let (_, brokers, topics) = metadata(cluster.node(5)).await;
+        // Other nodes receive acknowledged changes with a delay.
+        let observe = async || metadata(cluster.node(5)).await;
+        let (_, brokers, topics) =
+            wait_for_async("node 5 has the topic", observe, |seen| !seen.2.is_empty()).await;
         assert_eq!((brokers, topics), (vec![4, 5], vec!["there".to_owned()]));
         let (leader, _, voters, observers) = quorum(cluster.node(4)).await;
         assert!((1..=3).contains(&leader), "{leader}");
