@@ -1,12 +1,12 @@
 //! The depth of a queue.
 
-use std::sync::Arc;
+use std::{slice, sync::Arc};
 
 use axum::{
     Json,
     extract::{Path, State},
 };
-use chronik_client::jobs::LedPartitions;
+use chronik_client::{GroupType, jobs::LedPartitions};
 use chronik_security::acl::Operation;
 use futures_util::future::try_join_all;
 use serde::Serialize;
@@ -45,6 +45,13 @@ pub(super) async fn count(
         let text =
             "The depth of a queue needs a finished upgrade: run `chronik cluster finish-upgrade`.";
         return Err(ApiError::new(code::UNAVAILABLE, text));
+    }
+
+    // The leaders would count all records for a consumer group, as they do for a new queue.
+    let described = session.client.describe_groups(slice::from_ref(&group)).await?.pop();
+    if described.is_some_and(|(_, found)| found.is_ok_and(|found| found.kind != GroupType::Share)) {
+        let text = format!("Group {group} is not a queue; `chronik group describe` shows its lag.");
+        return Err(ApiError::bad_request(text));
     }
 
     // A sum without one partition would let a program stop its workers too early.

@@ -101,6 +101,7 @@ fn the_setting_of_a_group_decides_where_it_begins() {
 
     shell.run("chronik consume t -g classic --from start -n 1");
     http.refused("POST /queues/classic/topics/t/receive", "", 400, "use another group");
+    http.refused("GET /queues/classic/topics/t", "", 400, "not a queue");
 }
 
 #[test]
