@@ -54,7 +54,7 @@ pub(crate) fn well_formed(json: &str) -> Cow<'_, str> {
     result
 }
 
-/// The number in the escape `\uXXXX`, if one begins at this position.
+/// The number in an escape such as `\ud83d`, if one begins at this position.
 fn code_unit(json: &str, position: usize) -> Option<u16> {
     let digits = json.get(position..position + ESCAPE_BYTES)?.strip_prefix("\\u")?;
     u16::from_str_radix(digits, 16).ok()

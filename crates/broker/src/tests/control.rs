@@ -1,5 +1,6 @@
 //! Tests of the encodings: golden files, round trips, later fields, and malformed messages.
 
+mod jobs;
 mod samples;
 
 use std::collections::BTreeSet;
@@ -72,16 +73,6 @@ fn schema_samples(version: u32) -> [Sample; 3] {
 }
 
 /// A sample of each kind of message, request and response. Each has its own values from `g`.
-fn job_samples(version: u32) -> [Sample; 2] {
-    use chronik_features::queues::jobs::workers::WorkedTopic;
-
-    let worked = WorkedTopic { group: "workers".to_owned(), topic: "jobs".to_owned() };
-    [
-        sample(kind::FIND_WORKERS, "", &vec![worked.group.clone()], version),
-        sample(kind::WORKERS, "", &vec![worked], version),
-    ]
-}
-
 fn all(g: impl Fn() -> Samples, version: u32) -> Vec<Sample> {
     chronik_features::controller_requests::register();
 
@@ -187,7 +178,7 @@ fn all(g: impl Fn() -> Samples, version: u32) -> Vec<Sample> {
     }
     if version >= 14 {
         all.extend(incomplete_leader_samples(version));
-        all.extend(job_samples(version));
+        all.extend(jobs::samples(version));
     }
     for n in 0..REQUESTS {
         let request = samples::request(n, &mut g());
