@@ -41,6 +41,12 @@ impl Explanation {
     }
 }
 
+impl From<Error> for Explanation {
+    fn from(error: Error) -> Self {
+        explain(error)
+    }
+}
+
 /// Explains an error of the client.
 #[must_use]
 pub fn explain(error: Error) -> Explanation {

@@ -43,15 +43,21 @@ pub struct Finding {
 }
 
 impl Finding {
-    pub(crate) fn new(text: String) -> Self {
+    /// A finding without evidence and command.
+    #[must_use]
+    pub fn new(text: String) -> Self {
         Self { text, evidence: None, command: None }
     }
 
-    pub(crate) fn evidence(self, evidence: String) -> Self {
+    /// Adds the values from which it is derived.
+    #[must_use]
+    pub fn evidence(self, evidence: String) -> Self {
         Self { evidence: Some(evidence), ..self }
     }
 
-    pub(crate) fn command(self, words: &[&str]) -> Self {
+    /// Adds the command with these words after `chronik`.
+    #[must_use]
+    pub fn command(self, words: &[&str]) -> Self {
         Self { command: Some(command(words)), ..self }
     }
 }

@@ -5,16 +5,15 @@
 //! A request on which the result depends returns its error. Any other one is a [`lookup::Lookup`], and the result says what
 //! could not be checked.
 //!
-//! **Not here:** routing and retries (`client`), tables and confirmations (`cli`), time series (`console`).
+//! **Not here:** routing and retries (`client`), records (`records`), schemas (`registry-client`), Kafka Connect (`connect`),
+//! tables and confirmations (`cli`), time series (`console`).
 
 pub mod acls;
 pub mod command_line;
-pub mod connect;
 pub mod elections;
 pub mod events;
 pub mod explanation;
 pub mod extent;
-pub mod filter;
 pub mod findings;
 pub mod groups;
 pub mod history;
@@ -30,12 +29,10 @@ pub mod problems;
 pub mod quorum;
 pub mod quotas;
 pub mod reassignments;
-pub mod records;
 pub mod replicas;
 pub mod retention;
 pub mod rights;
 pub mod roles;
-pub mod schemas;
 pub mod settings;
 pub mod sizes;
 pub mod status;

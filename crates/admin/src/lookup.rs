@@ -12,8 +12,7 @@ use utoipa::ToSchema;
 
 use crate::{
     Error,
-    explanation::{Cause, explain},
-    schemas,
+    explanation::{Cause, Explanation},
 };
 
 /// The result of a lookup. A cause is a clause without a final period.
@@ -116,24 +115,12 @@ impl<T> Lookup<T> {
     }
 }
 
-impl<T> From<Result<T, Error>> for Lookup<T> {
-    fn from(result: Result<T, Error>) -> Self {
-        match result.map_err(explain) {
+impl<T, E: Into<Explanation>> From<Result<T, E>> for Lookup<T> {
+    fn from(result: Result<T, E>) -> Self {
+        match result.map_err(Into::into) {
             Ok(value) => Self::Known(value),
-            Err(explanation) => Self::failed(explanation.cause, &explanation.message),
+            Err(Explanation { cause, message, .. }) => Self::failed(cause, &message),
         }
-    }
-}
-
-impl<T> From<crate::connect::Result<T>> for Lookup<T> {
-    fn from(result: crate::connect::Result<T>) -> Self {
-        result.map_or_else(|error| Self::failed(error.cause, &error.message), Self::Known)
-    }
-}
-
-impl<T> From<schemas::Result<T>> for Lookup<T> {
-    fn from(result: schemas::Result<T>) -> Self {
-        result.map_or_else(|error| Self::failed(error.cause, &error.message), Self::Known)
     }
 }
 

@@ -28,13 +28,11 @@ use std::{
     sync::Arc,
 };
 
-use chronik_admin::{
-    connect::{self, Cluster},
-    lookup::Unchecked,
-    schemas::Registry,
-};
+use chronik_admin::lookup::Unchecked;
 use chronik_client::{Client, ConnectionOptions, Topic};
+use chronik_connect::{self as connect, Cluster};
 use chronik_env::Env;
+use chronik_registry_client::Registry;
 use chronik_security::acl::{Acl, Roles};
 use clap::Args;
 use serde::Serialize;

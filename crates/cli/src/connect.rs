@@ -5,11 +5,9 @@
 use std::{collections::BTreeMap, time::Duration};
 
 use base64::{Engine as _, engine::general_purpose::STANDARD};
-use chronik_admin::{
-    connect::{self, Cluster, Options},
-    explanation::Cause,
-};
+use chronik_admin::explanation::Cause;
 use chronik_config_keys::{CONNECT_PREFIX, broker_key, broker_keys, connect_key};
+use chronik_connect::{self as connect, Cluster, Options};
 use chronik_env::Env;
 use chronik_types::Secret;
 

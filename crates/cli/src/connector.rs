@@ -6,7 +6,7 @@ mod show;
 
 use std::path::PathBuf;
 
-use chronik_admin::connect::Action;
+use chronik_connect::Action;
 use clap::Subcommand;
 
 pub(crate) use self::change::read_file;

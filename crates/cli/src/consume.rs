@@ -16,10 +16,10 @@ use std::{
     time::Duration,
 };
 
-use chronik_admin::records::merge::Merge;
 use chronik_client::{
     Client, ConsumedRecord, Error, Fetched, Isolation, PartitionName, Range, ReadOptions, Reader,
 };
+use chronik_records::merge::Merge;
 use chronik_types::Monotonic;
 use clap::Args;
 use futures_util::FutureExt as _;

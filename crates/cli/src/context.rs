@@ -5,9 +5,9 @@ use std::{
     time::Duration,
 };
 
-use chronik_admin::schemas::Registry;
 use chronik_client::{Client, ConnectionOptions, Options};
 use chronik_env::Env;
+use chronik_registry_client::Registry;
 use chronik_types::{CONSOLE_CLIENT_ID, HostPort, Timestamp};
 
 use crate::{
@@ -39,7 +39,7 @@ pub struct Cluster {
     /// Whether that is only the default port of the brokers, where none may be.
     pub is_registry_guessed: bool,
     /// The Kafka Connect clusters.
-    pub connect: Vec<chronik_admin::connect::Cluster>,
+    pub connect: Vec<chronik_connect::Cluster>,
     /// Whether the profile rejects changes.
     pub is_read_only: bool,
     /// Standard output.
@@ -143,7 +143,7 @@ impl Context {
     }
 
     /// The Kafka Connect clusters of the profile, or the one of `--connect`.
-    pub(crate) fn connect_clusters(&self) -> Result<Vec<chronik_admin::connect::Cluster>> {
+    pub(crate) fn connect_clusters(&self) -> Result<Vec<chronik_connect::Cluster>> {
         connect::clusters(&self.env, &self.properties, self.options.connection.timeout)
     }
 

@@ -14,9 +14,10 @@ use std::{
     time::Duration,
 };
 
-use chronik_admin::{schemas::Registry, topics::NewTopic};
+use chronik_admin::topics::NewTopic;
 use chronik_client::{Client, ConnectionOptions, Options};
 use chronik_env::{Env, env_var};
+use chronik_registry_client::Registry;
 use clap::Args;
 use serde::Serialize;
 use tokio::signal::unix::{SignalKind, signal};

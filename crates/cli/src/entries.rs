@@ -2,7 +2,7 @@
 
 use std::{path::Path, thread};
 
-use chronik_admin::records::load::{self, Entry, Layout, LoadError, Recipient, Source};
+use chronik_records::load::{self, Entry, Layout, LoadError, Recipient, Source};
 use tokio::sync::mpsc;
 
 use crate::{

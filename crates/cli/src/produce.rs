@@ -8,7 +8,7 @@ mod targets;
 
 use std::path::PathBuf;
 
-use chronik_admin::filter::Filter;
+use chronik_records::filter::Filter;
 use clap::Args;
 
 use self::{

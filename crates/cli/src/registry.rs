@@ -5,9 +5,9 @@
 use std::{sync::Arc, time::Duration};
 
 use base64::{Engine as _, engine::general_purpose::STANDARD};
-use chronik_admin::schemas::{HttpOptions, Registry};
 use chronik_client::Tokens;
 use chronik_env::Env;
+use chronik_registry_client::{HttpOptions, Registry};
 use chronik_types::{HostPort, Secret};
 use percent_encoding::percent_decode_str;
 

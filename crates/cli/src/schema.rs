@@ -10,12 +10,10 @@ pub(crate) mod register;
 mod settings;
 mod show;
 
-use chronik_admin::{
-    explanation::Cause,
-    schemas::{Error, Registry, Version},
-};
+use chronik_admin::explanation::Cause;
 use chronik_client::{Client, Topics};
 use chronik_registry::api::SchemaBody;
+use chronik_registry_client::{Error, Registry, Version};
 use chronik_types::internal_topics::SCHEMAS;
 use clap::{Args, Subcommand};
 

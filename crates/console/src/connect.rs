@@ -5,7 +5,7 @@
 use std::{collections::BTreeMap, fmt, sync::Arc, time::Duration};
 
 use axum::http::StatusCode;
-use chronik_admin::connect::{CONCURRENCY, Cluster, ConnectorSummary, Error};
+use chronik_connect::{CONCURRENCY, Cluster, ConnectorSummary, Error};
 use chronik_env::Env;
 use chronik_types::{Monotonic, Timestamp};
 use futures_util::{

@@ -8,13 +8,13 @@ use axum::{
     response::{IntoResponse, Response},
 };
 use chronik_admin::{
-    connect,
     explanation::{Cause, Explanation, explain},
     lookup::Lookup,
     rights::Right,
-    schemas,
 };
 use chronik_client::{Error, Rejection};
+use chronik_connect as connect;
+use chronik_registry_client as registry_client;
 use serde::Serialize;
 use utoipa::ToSchema;
 
@@ -112,8 +112,8 @@ impl From<Error> for ApiError {
     }
 }
 
-impl From<schemas::Error> for ApiError {
-    fn from(error: schemas::Error) -> Self {
+impl From<registry_client::Error> for ApiError {
+    fn from(error: registry_client::Error) -> Self {
         let status = match error.cause {
             // The status 401 would end the session of the console.
             Cause::Unreachable | Cause::WrongLogin => StatusCode::BAD_GATEWAY,

@@ -49,11 +49,9 @@ mod view;
 use std::{net::IpAddr, sync::Arc};
 
 use axum::{Router, http::HeaderMap};
-use chronik_admin::{
-    schemas::Registry,
-    settings::{self, Target},
-};
+use chronik_admin::settings::{self, Target};
 use chronik_env::Env;
+use chronik_registry_client::Registry;
 use chronik_security::sasl::Mechanism;
 
 pub use api::metadata::MetadataEntry;

@@ -2,8 +2,8 @@
 
 use std::{sync::Arc, time::Duration};
 
-use chronik_admin::schemas::{Decoder, Registry, Request, Transport};
 use chronik_env::{Clock, Env};
+use chronik_registry_client::{Decoder, Registry, Request, Transport};
 use chronik_security::Caller;
 use chronik_types::Monotonic;
 use futures_util::future::BoxFuture;

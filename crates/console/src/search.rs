@@ -11,12 +11,12 @@ mod text;
 use std::{collections::HashMap, sync::Arc, time::Duration};
 
 use bytes::Bytes;
-use chronik_admin::schemas::{self, Decoder};
 use chronik_client::{
     Client, ConsumedRecord, Fetched, PartitionName, Range, ReadOptions, Reader, Record,
     partition_of_key,
 };
 use chronik_env::Clock;
+use chronik_registry_client::{self as registry_client, Decoder};
 use chronik_types::Monotonic;
 use tokio::time::timeout;
 
@@ -222,7 +222,7 @@ async fn retain_key(records: &mut Vec<ConsumedRecord>, key: &Bytes, decoder: Opt
     let mut quoted = String::new();
     chronik_schema::json::write_string(&mut quoted, &String::from_utf8_lossy(key));
     for consumed in std::mem::take(records) {
-        let json = decoded(decoder, &consumed, schemas::Part::Key).await;
+        let json = decoded(decoder, &consumed, registry_client::Part::Key).await;
         let is_decoded_key = json.is_some_and(|json| json == quoted || key == json.as_bytes());
         if is_decoded_key || consumed.record.key.as_ref() == Some(key) {
             records.push(consumed);
@@ -234,7 +234,7 @@ async fn retain_key(records: &mut Vec<ConsumedRecord>, key: &Bytes, decoder: Opt
 async fn decoded(
     decoder: Option<&Decoder>,
     consumed: &ConsumedRecord,
-    part: schemas::Part,
+    part: registry_client::Part,
 ) -> Option<String> {
     let decoded = decoder?.decode(consumed, part).await?;
     // Lets the time limit of the search take effect.

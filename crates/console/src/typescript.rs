@@ -4,7 +4,6 @@ use std::{fmt::Write as _, path::Path};
 
 use chronik_admin::{
     acls::{Decision, Entry},
-    connect,
     events::{Event, EventSeverity},
     findings::Finding,
     groups,
@@ -19,6 +18,7 @@ use chronik_admin::{
     transactions::{Transaction, hanging::HangingTransaction},
     users::User,
 };
+use chronik_connect as connect;
 use chronik_env::{Env, env_var};
 use ts_rs::{Config, TS};
 

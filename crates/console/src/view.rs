@@ -7,9 +7,10 @@ use std::{
 };
 
 use axum::{Extension, http::StatusCode};
-use chronik_admin::{schemas::Decoder, tables::ReaderLogin};
+use chronik_admin::tables::ReaderLogin;
 use chronik_client::{Client, Topics};
 use chronik_env::Env;
+use chronik_registry_client::Decoder;
 use chronik_security::{Caller, Credential};
 use chronik_types::Monotonic;
 use parking_lot::Mutex;

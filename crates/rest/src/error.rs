@@ -10,8 +10,9 @@ use axum::{
     middleware::Next,
     response::{IntoResponse, Response},
 };
-use chronik_admin::{records::select::shortened, schemas};
 use chronik_client::Error;
+use chronik_records::select::shortened;
+use chronik_registry_client as registry_client;
 use chronik_types::ErrorCode;
 use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
@@ -167,8 +168,8 @@ impl From<Error> for ApiError {
     }
 }
 
-impl From<schemas::Error> for ApiError {
-    fn from(error: schemas::Error) -> Self {
+impl From<registry_client::Error> for ApiError {
+    fn from(error: registry_client::Error) -> Self {
         let error_code = match error.status {
             Some(403) => code::DENIED,
             Some(500..) => code::UNAVAILABLE,

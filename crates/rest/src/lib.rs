@@ -114,7 +114,7 @@ pub trait Cluster: Send + Sync {
     fn write_quota<'c>(&'c self, user: &'c str) -> BoxFuture<'c, Option<f64>>;
 
     /// The schema registry with the rights of the caller.
-    fn registry(&self, caller: &Caller) -> chronik_admin::schemas::Registry;
+    fn registry(&self, caller: &Caller) -> chronik_registry_client::Registry;
 
     /// `None` for an unknown topic. A caller needs no right for these, because a producer also learns them from its errors.
     fn limits<'c>(&'c self, topic: &'c str) -> BoxFuture<'c, Option<TopicLimits>>;

@@ -10,8 +10,8 @@
 use std::{sync::Arc, time::Duration};
 
 use bytes::Bytes;
-use chronik_admin::schemas::{self, Part, Version};
 use chronik_registry::api::SchemaBody;
+use chronik_registry_client::{self as registry_client, Part, Version};
 use chronik_schema::{Checks, Format as Language, Notation, Schema, framing::SchemaId};
 use serde::Deserialize;
 use serde_json::value::RawValue;
@@ -220,7 +220,7 @@ impl Converted {
         }
 
         // An earlier version can be used again, also if it is incompatible with the latest one.
-        let about = |error: schemas::Error| error.about(format!("subject {subject}"));
+        let about = |error: registry_client::Error| error.about(format!("subject {subject}"));
         if session.registry.find(subject, body, false).await.map_err(about)?.is_some() {
             return Ok(());
         }

@@ -3,8 +3,9 @@
 use std::{collections::HashMap, net::IpAddr, sync::Arc, time::Duration};
 
 use axum::{extract::FromRequestParts, http::request::Parts};
-use chronik_admin::{rights::Right, schemas::Registry};
+use chronik_admin::rights::Right;
 use chronik_client::{Client, Rejection, Topic, Topics};
+use chronik_registry_client::Registry;
 use chronik_security::{
     Caller, Credential, Principal,
     acl::{Action, Operation, ResourceType},

@@ -3,8 +3,8 @@
 use std::sync::Arc;
 
 use base64::{Engine as _, engine::general_purpose::STANDARD};
-use chronik_admin::schemas::{Decoder, Part};
 use chronik_client::ConsumedRecord;
+use chronik_registry_client::{Decoder, Part};
 use chronik_schema::{Notation, json};
 use serde::Serialize;
 use serde_json::value::{RawValue, to_raw_value};

@@ -9,12 +9,10 @@ use axum::{
     response::{IntoResponse, Response},
 };
 use bytes::Bytes;
-use chronik_admin::{
-    extent,
-    records::{placement::KeyHash, write::Target},
-    schemas::Part,
-};
+use chronik_admin::extent;
 use chronik_client::{Record, Topic, Topics};
+use chronik_records::{placement::KeyHash, write::Target};
+use chronik_registry_client::Part;
 use chronik_security::acl::Operation;
 use chronik_types::Timestamp;
 use serde::{Deserialize, Serialize};

@@ -2,9 +2,9 @@
 
 use std::time::Duration;
 
-use chronik_admin::connect::{Cluster, ConnectorHealth};
 use chronik_broker::Node;
 use chronik_config::NodeConfig;
+use chronik_connect::{Cluster, ConnectorHealth};
 use chronik_env::Env;
 use tokio::time::sleep;
 

@@ -10,10 +10,10 @@ use std::{
     sync::{Arc, OnceLock},
 };
 
-use chronik_admin::connect::Cluster;
 use chronik_broker::Node;
 use chronik_cli::{ConsoleArgs, Failure, Global};
 use chronik_config::{AdminUsers, ConsoleMode, HttpAddress, Listener, NodeConfig, OidcClient};
+use chronik_connect::Cluster;
 use chronik_console::{ConnectClusters, IdentityProvider, Options};
 pub(crate) use chronik_console::{Console, run_filter_process};
 use chronik_env::{DecompressionBudget, Env};

@@ -10,13 +10,13 @@ use std::{
     time::Duration,
 };
 
-use chronik_admin::schemas::{Registry, Request, Transport};
 use chronik_broker::Node;
 use chronik_client::{
     ClientTls, ConnectFailure, ConnectionOptions, NodeTransport, Options, Route, Security,
 };
 use chronik_config::{HostPort, Listener};
 use chronik_net::ListenerInfo;
+use chronik_registry_client::{Registry, Request, Transport};
 use chronik_security::{Caller, Principal};
 use chronik_types::BrokerId;
 use futures_util::future::BoxFuture;

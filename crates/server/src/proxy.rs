@@ -20,12 +20,12 @@ use axum::{
     middleware::{Next, from_fn_with_state},
     response::{IntoResponse, Response},
 };
-use chronik_admin::schemas::Registry;
 use chronik_broker::{CallerError, HTTP_CLIENT_ID, HttpLogins, Node};
 use chronik_config::{HttpProxy, NodeConfig};
 use chronik_config_keys::TimestampType;
 use chronik_env::{DecompressionBudget, Env};
 use chronik_net::ListenerInfo;
+use chronik_registry_client::Registry;
 use chronik_rest::{ApiError, Cluster, Options, Proxy, TopicLimits, code};
 use chronik_security::{Caller, ClientAddress, acl::Action};
 use chronik_types::BrokerId;

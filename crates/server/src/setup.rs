@@ -7,15 +7,13 @@
 use std::{net::Ipv4Addr, time::Duration};
 
 use aws_lc_rs::digest::{Context, SHA256};
-use chronik_admin::{
-    schemas::Registry,
-    settings::{self, Target},
-};
+use chronik_admin::settings::{self, Target};
 use chronik_broker::MetaProperties;
 use chronik_cli::{Failure, Setup, StartReport};
 use chronik_client::{Client, ConnectionOptions, Security};
 use chronik_config::{NodeConfig, SetupFile};
 use chronik_env::Env;
+use chronik_registry_client::Registry;
 use chronik_security::{Caller, Credential};
 
 use crate::{

@@ -4,16 +4,16 @@ use std::{fmt, sync::Arc};
 
 use chronik_admin::{
     acls::{self, Entry},
-    connect,
     lookup::Unchecked,
     quotas::{self, Entity},
     roles,
-    schemas::{self, Registry},
     settings::{self, Target},
     users,
 };
 use chronik_client::{Client, Results};
+use chronik_connect as connect;
 use chronik_registry::api::{Config, Level, Mode};
+use chronik_registry_client::{self as registry_client, Registry};
 use chronik_security::{
     acl::{Acl, AclIndex, Permission},
     sasl::ScramMechanism,
@@ -217,7 +217,8 @@ impl Change {
             Action::SetKeys(target, keys) => settings::alter(client, target, keys, true).await?,
             Action::Register(registry, file) => {
                 let mut unchecked = Unchecked::default();
-                let mode = schemas::optional_setting(registry.mode(&file.main.subject).await);
+                let mode =
+                    registry_client::optional_setting(registry.mode(&file.main.subject).await);
                 let mode = mode.or_note(&format!("the mode of {}", self.object), &mut unchecked);
                 warn(&unchecked.warnings());
 

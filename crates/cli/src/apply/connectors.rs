@@ -5,9 +5,7 @@ use std::{
     sync::Arc,
 };
 
-use chronik_admin::connect::{
-    CONCURRENCY, Cluster, ConnectorFile, ConnectorHealth, Plan, mask_patterns,
-};
+use chronik_connect::{CONCURRENCY, Cluster, ConnectorFile, ConnectorHealth, Plan, mask_patterns};
 use chronik_env::Env;
 use futures_util::{StreamExt as _, stream};
 

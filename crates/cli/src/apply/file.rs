@@ -6,7 +6,7 @@ use std::{
     path::{Path, PathBuf},
 };
 
-use chronik_admin::connect::mask_patterns;
+use chronik_connect::mask_patterns;
 use chronik_env::Env;
 use serde::{Deserialize, de::IgnoredAny};
 

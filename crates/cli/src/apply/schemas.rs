@@ -5,8 +5,8 @@ use std::{
     sync::Arc,
 };
 
-use chronik_admin::schemas::{Registry, Version};
 use chronik_registry::api::Level;
+use chronik_registry_client::{Registry, Version};
 
 use super::{
     Mode, Planner,

@@ -2,12 +2,10 @@
 
 use std::{collections::BTreeMap, path::Path};
 
-use chronik_admin::{
-    command_line::command,
-    connect::{
-        self as api, Action, ConnectorDifference, ConnectorFile, ConnectorHealth, ConnectorSummary,
-        FILE_BYTES_MAX, Plan,
-    },
+use chronik_admin::command_line::command;
+use chronik_connect::{
+    self as api, Action, ConnectorDifference, ConnectorFile, ConnectorHealth, ConnectorSummary,
+    FILE_BYTES_MAX, Plan,
 };
 use chronik_env::Env;
 

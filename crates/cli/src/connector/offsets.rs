@@ -1,6 +1,6 @@
 //! `chronik connector seek` and `reset`.
 
-use chronik_admin::connect::{Cluster, ConnectorSummary, MASK, OffsetChange, SinkSeek};
+use chronik_connect::{Cluster, ConnectorSummary, MASK, OffsetChange, SinkSeek};
 use clap::Args;
 use serde_json::{Map, Value};
 

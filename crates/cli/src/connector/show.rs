@@ -3,13 +3,10 @@
 use std::fmt::Write as _;
 
 use anstyle::Style;
-use chronik_admin::{
-    command_line::command,
-    connect::{
-        ConnectorDescription, ConnectorHealth, ConnectorOffset, ConnectorPart, ConnectorSummary,
-        Plugin, PluginKey,
-    },
-    lookup::Lookup,
+use chronik_admin::{command_line::command, lookup::Lookup};
+use chronik_connect::{
+    ConnectorDescription, ConnectorHealth, ConnectorOffset, ConnectorPart, ConnectorSummary,
+    Plugin, PluginKey,
 };
 use futures_util::future::join_all;
 use serde::Serialize;

@@ -1,7 +1,7 @@
 //! `--format csv`: the records as rows. They are read twice, first to find the columns.
 
-use chronik_admin::records::{export::CsvColumns, merge::Merge};
 use chronik_client::Range;
+use chronik_records::{export::CsvColumns, merge::Merge};
 
 use super::{ConsumeArgs, Consumption};
 use crate::failure::{Failure, Result};

@@ -2,8 +2,8 @@
 
 use std::collections::{BTreeMap, VecDeque};
 
-use chronik_admin::records::merge::Merge;
 use chronik_client::{Client, ConsumedRecord, PartitionName, Range, ReadOptions};
+use chronik_records::merge::Merge;
 use chronik_types::Timestamp;
 
 use super::sink::Sink;

@@ -2,12 +2,10 @@
 
 use std::{collections::BTreeMap, io, sync::Arc};
 
-use chronik_admin::{
-    explanation::Cause,
-    records::merge::Merge,
-    schemas::{self, Version},
-};
+use chronik_admin::explanation::Cause;
 use chronik_client::{ConsumedRecord, Range};
+use chronik_records::merge::Merge;
+use chronik_registry_client::{self as registry_client, Version};
 use chronik_schema::{Schema, framing::Framed};
 use chronik_table::{Columns, Decoder, Export, Part, Record, RowSettings, Schemas};
 
@@ -54,7 +52,7 @@ fn failed(error: chronik_table::Error) -> Failure {
 
 /// The latest schema of the values of a topic. Without it, JSON would get other columns.
 async fn latest_schema(located: &OptionalRegistry, topic: &str) -> Result<Option<Schema>> {
-    let subject = schemas::Part::Value.subject(topic);
+    let subject = registry_client::Part::Value.subject(topic);
     let body = match located.registry.version(&subject, Version::Latest).await {
         Ok(body) => body,
         Err(error) if error.cause == Cause::NotFound || located.is_guessed => return Ok(None),
@@ -68,7 +66,7 @@ async fn latest_schema(located: &OptionalRegistry, topic: &str) -> Result<Option
 struct SchemaLookup {
     topic: Arc<str>,
     /// `None` without a registry.
-    decoder: Option<schemas::Decoder>,
+    decoder: Option<registry_client::Decoder>,
     is_registry_guessed: bool,
 }
 
@@ -79,7 +77,7 @@ impl SchemaLookup {
         let Some(decoder) = &self.decoder else { return Ok(RecordSchemas::default()) };
 
         for (part, in_registry) in
-            [(Part::Key, schemas::Part::Key), (Part::Value, schemas::Part::Value)]
+            [(Part::Key, registry_client::Part::Key), (Part::Value, registry_client::Part::Value)]
         {
             let Some(id) = row.framed(part).map(|framed| framed.id) else { continue };
             // Numeric keys look like schema IDs, and a guessed address usually has no registry.
@@ -115,8 +113,9 @@ impl Consumption<'_> {
             None => None,
         };
         let is_registry_guessed = located.as_ref().is_none_or(|located| located.is_guessed);
-        let decoder = located
-            .map(|located| schemas::Decoder::new(located.registry, self.context.env.clock.clone()));
+        let decoder = located.map(|located| {
+            registry_client::Decoder::new(located.registry, self.context.env.clock.clone())
+        });
         let lookup = SchemaLookup { topic, decoder, is_registry_guessed };
 
         // The first pass only finds the columns.

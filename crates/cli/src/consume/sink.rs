@@ -2,8 +2,8 @@
 
 use std::borrow::Cow;
 
-use chronik_admin::records::{export::CsvColumns, select::FilterTally};
 use chronik_client::{ConsumedRecord, PartitionName};
+use chronik_records::{export::CsvColumns, select::FilterTally};
 
 use super::transactions::Transactions;
 use crate::{

@@ -3,9 +3,9 @@
 
 use std::{process::Stdio, time::Duration};
 
-use chronik_admin::schemas::Registry;
 use chronik_client::{Client, PartitionName, Partitioner, Producer, ProducerOptions, Record};
 use chronik_registry::api::SchemaBody;
+use chronik_registry_client::Registry;
 use chronik_schema::{Format, framing::SchemaId};
 use chronik_types::ErrorCode;
 use serde_json::json;

@@ -1,8 +1,9 @@
 //! Check of the schema registry, if the profile or the cluster shows that there is one.
 
-use chronik_admin::{lookup::Unchecked, schemas};
+use chronik_admin::lookup::Unchecked;
 use chronik_client::Client;
 use chronik_registry::api::Mode;
+use chronik_registry_client as registry_client;
 
 use super::Report;
 use crate::{
@@ -38,7 +39,7 @@ pub(super) async fn check(
     };
 
     let name = registry.name();
-    let mode = schemas::optional_setting(registry.mode("").await);
+    let mode = registry_client::optional_setting(registry.mode("").await);
     match mode.or_note("the mode of the schema registry", unchecked).flatten().unwrap_or_default() {
         Mode::ReadWrite => {
             report.ok(format!("{name} is a schema registry; its compatibility is {level}"))

@@ -4,11 +4,9 @@
 
 use std::path::PathBuf;
 
-use chronik_admin::{
-    records::load::SchemaFields,
-    schemas::{Encoder, Part, Registry, Version},
-};
 use chronik_client::Record;
+use chronik_records::load::SchemaFields;
+use chronik_registry_client::{Encoder, Part, Registry, Version};
 use chronik_schema::framing::SchemaId;
 use clap::Args;
 
@@ -185,7 +183,7 @@ impl<'a> Encoding<'a> {
     /// The fields of the values; none without their schema.
     pub fn value_fields(&self) -> SchemaFields {
         let of_values = self.parts.iter().find(|encoding| encoding.part == Part::Value);
-        of_values.map(|encoding| encoding.encoder.fields()).unwrap_or_default()
+        of_values.map(|encoding| SchemaFields::of(&encoding.encoder)).unwrap_or_default()
     }
 
     /// Encodes a record from this line of the input. Null remains null.

@@ -1,8 +1,8 @@
 //! Conversion of lines, rows and JSON values to records.
 
 use bytes::Bytes;
-use chronik_admin::{filter::Filter, records::copy::header};
 use chronik_client::{Record, RecordHeader};
+use chronik_records::{copy::header, filter::Filter};
 use chronik_types::Timestamp;
 
 use crate::records::parse::{Item, parse};

@@ -2,7 +2,7 @@
 
 use std::{io::IsTerminal as _, path::Path};
 
-use chronik_admin::records::load::{CsvOptions, DecimalMark, Layout, SchemaFields};
+use chronik_records::load::{CsvOptions, DecimalMark, Layout, SchemaFields};
 use clap::{Args, ValueEnum};
 
 use super::ProduceArgs;

@@ -1,10 +1,8 @@
 //! The path of a record from the input to its acknowledgement.
 
-use chronik_admin::{
-    records::{copy::original_of_empty_letter, load::Entry, write::Writer},
-    transactions::outcomes::TransactionOutcome,
-};
+use chronik_admin::transactions::outcomes::TransactionOutcome;
 use chronik_client::{ProducerOptions, Record};
+use chronik_records::{copy::original_of_empty_letter, load::Entry, write::Writer};
 
 use super::{ProduceArgs, encoding::Encoding, input::Form, layout, targets::Targets};
 use crate::{

@@ -2,11 +2,11 @@
 
 use std::{collections::BTreeMap, time::Duration};
 
-use chronik_admin::records::{
+use chronik_client::{Client, PartitionName, Record, Topic, Topics};
+use chronik_records::{
     placement::{self, Detection, KeyHash},
     write::Target,
 };
-use chronik_client::{Client, PartitionName, Record, Topic, Topics};
 
 use super::ProduceArgs;
 use crate::{

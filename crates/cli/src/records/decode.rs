@@ -8,12 +8,10 @@ use std::{
 };
 
 use bytes::Bytes;
-use chronik_admin::{
-    explanation::Cause,
-    records::select::Selector,
-    schemas::{Decoder, Part, Undecoded},
-};
+use chronik_admin::explanation::Cause;
 use chronik_client::ConsumedRecord;
+use chronik_records::select::Selector;
+use chronik_registry_client::{Decoder, Part, Undecoded};
 use chronik_schema::{Format, Schema, framing::Payload, json, msgpack};
 use clap::{Args, ValueEnum};
 

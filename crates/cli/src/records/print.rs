@@ -2,8 +2,9 @@
 
 use std::io::{self, Write};
 
-use chronik_admin::{records::export::CsvColumns, transactions::outcomes::TransactionOutcome};
+use chronik_admin::transactions::outcomes::TransactionOutcome;
 use chronik_client::{ConsumedRecord, Record};
+use chronik_records::export::CsvColumns;
 use chronik_types::Timestamp;
 
 use super::{

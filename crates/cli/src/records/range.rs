@@ -2,8 +2,8 @@
 
 use std::collections::BTreeMap;
 
-use chronik_admin::records::merge::Merge;
 use chronik_client::{Client, Isolation, PartitionName, Position, Range};
+use chronik_records::merge::Merge;
 use chronik_types::Uuid;
 
 use crate::{

@@ -2,11 +2,11 @@
 
 use std::borrow::Cow;
 
-use chronik_admin::{
-    filter::Filter,
-    records::select::{FilterTally, Selector},
-};
 use chronik_client::ConsumedRecord;
+use chronik_records::{
+    filter::Filter,
+    select::{FilterTally, Selector},
+};
 use clap::Args;
 
 use super::decode::{Converted, Decoding};

@@ -2,12 +2,12 @@
 
 use std::collections::BTreeMap;
 
-use chronik_admin::records::{
+use chronik_client::{Client, PartitionName, Producer, ProducerOptions};
+use chronik_protocol::compression::CompressionType;
+use chronik_records::{
     placement::KeyHash,
     write::{OffsetSpan, Writer, Written},
 };
-use chronik_client::{Client, PartitionName, Producer, ProducerOptions};
-use chronik_protocol::compression::CompressionType;
 use clap::{Args, ValueEnum};
 use serde::Serialize;
 

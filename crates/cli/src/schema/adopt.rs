@@ -1,6 +1,6 @@
 //! `chronik schema adopt`.
 
-use chronik_admin::schemas::{Registry, Request};
+use chronik_registry_client::{Registry, Request};
 use chronik_types::internal_topics::SCHEMAS;
 use clap::Args;
 use serde::{Deserialize, Serialize};

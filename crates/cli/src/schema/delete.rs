@@ -1,6 +1,6 @@
 //! `chronik schema delete`.
 
-use chronik_admin::schemas::{Registry, Version};
+use chronik_registry_client::{Registry, Version};
 use clap::Args;
 use clap_complete::ArgValueCandidates;
 

@@ -2,7 +2,7 @@
 
 use std::{fmt::Write as _, path::Path};
 
-use chronik_admin::schemas::{
+use chronik_registry_client::{
     Registry, Version,
     text::{self, Line},
 };

@@ -10,12 +10,10 @@ use std::{
     path::{Path, PathBuf},
 };
 
-use chronik_admin::{
-    explanation::Cause,
-    schemas::{self, Dependency, Registry, Version, context_of},
-};
+use chronik_admin::explanation::Cause;
 use chronik_env::Env;
 use chronik_registry::api::{Reference, SchemaBody};
+use chronik_registry_client::{self as registry_client, Dependency, Registry, Version, context_of};
 use chronik_schema::{
     Checks, Format, Schema,
     limits::{DEPTH_MAX, REFERENCES_MAX},
@@ -190,7 +188,7 @@ impl Reader<'_> {
         }
         self.open.pop();
 
-        let parsed = schemas::parse(self.format, &text, &self.dependencies, Checks::New);
+        let parsed = registry_client::parse(self.format, &text, &self.dependencies, Checks::New);
         let schema = parsed.map_err(|error| match missing.is_empty() {
             true => invalid(path, error),
             false => invalid(path, error).help(plain(&format!(
@@ -246,11 +244,12 @@ impl Reader<'_> {
     }
 
     /// Adds a version of the registry, and all that it references.
-    async fn add_reference(&mut self, mut reference: Reference) -> schemas::Result<()> {
-        let no_registry = || schemas::Error::new(Cause::Other, "there is no schema registry");
+    async fn add_reference(&mut self, mut reference: Reference) -> registry_client::Result<()> {
+        let no_registry =
+            || registry_client::Error::new(Cause::Other, "there is no schema registry");
         let registry = self.registry.ok_or_else(no_registry)?;
         if reference.version < 1 {
-            let subject = schemas::referenced_subject(self.context, &reference);
+            let subject = registry_client::referenced_subject(self.context, &reference);
             let latest = registry.version(&subject, Version::Latest).await?;
             reference.version = latest.version.unwrap_or(LATEST);
         }

@@ -1,6 +1,6 @@
 //! `chronik schema import`.
 
-use chronik_admin::schemas::{
+use chronik_registry_client::{
     Registry,
     import::{Plan, Snapshot, Summary},
 };

@@ -1,10 +1,8 @@
 //! `chronik schema list` and `chronik schema versions`.
 
-use chronik_admin::{
-    explanation::Cause,
-    schemas::{self, CONCURRENCY, Registry, Version},
-};
+use chronik_admin::explanation::Cause;
 use chronik_registry::api::SchemaBody;
+use chronik_registry_client::{self as registry_client, CONCURRENCY, Registry, Version};
 use clap::Args;
 use clap_complete::ArgValueCandidates;
 use futures_util::{StreamExt as _, TryStreamExt as _, stream};
@@ -84,7 +82,10 @@ pub(super) fn format_name(body: &SchemaBody) -> &str {
 }
 
 /// The latest version; `None` if the subject has none that is not deleted.
-pub(crate) async fn latest(registry: &Registry, subject: &str) -> schemas::Result<Option<Listed>> {
+pub(crate) async fn latest(
+    registry: &Registry,
+    subject: &str,
+) -> registry_client::Result<Option<Listed>> {
     match registry.version(subject, Version::Latest).await {
         Err(error) if error.cause == Cause::NotFound => Ok(None),
         body => Ok(Some(Listed::new(subject, &body?, false))),
@@ -104,7 +105,7 @@ pub(super) async fn subjects(
         output.is_for_people() || output.needs(&["version", "id", "format", "deleted"]);
     let rows = stream::iter(subjects).map(|subject| async move {
         let listed = if has_details { latest(registry, &subject).await? } else { None };
-        schemas::Result::<_>::Ok(listed.unwrap_or(Listed {
+        registry_client::Result::<_>::Ok(listed.unwrap_or(Listed {
             subject,
             deleted: true,
             ..Listed::default()

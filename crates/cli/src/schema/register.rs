@@ -5,11 +5,9 @@
 use std::sync::Arc;
 use std::{collections::BTreeMap, fmt, fmt::Write as _, path::PathBuf};
 
-use chronik_admin::{
-    explanation::Cause,
-    schemas::{self, Registry, Version},
-};
+use chronik_admin::explanation::Cause;
 use chronik_registry::api::{self, Config, Incompatibility, Level, Reference, SchemaBody};
+use chronik_registry_client::{self as registry_client, Registry, Version};
 use chronik_schema::{Difference, Policy, Schema};
 use clap::Args;
 use clap_complete::ArgValueCandidates;
@@ -217,7 +215,7 @@ async fn visit_one(
     references: &BTreeMap<String, Reference>,
     normalize: bool,
     action: Action,
-) -> schemas::Result<Outcome> {
+) -> registry_client::Result<Outcome> {
     let subject = source.subject.as_str();
     let body = source.body(references);
     let file = source.file.clone();
@@ -283,7 +281,7 @@ async fn compare(
     source: &Source,
     level: Option<Level>,
     pending: &[Arc<SchemaFile>],
-) -> schemas::Result<Vec<Reason>> {
+) -> registry_client::Result<Vec<Reason>> {
     let versions = registry.versions(&source.subject, false).await?;
     if versions.is_empty() && pending.is_empty() {
         return Ok(Vec::new());
@@ -303,7 +301,7 @@ async fn compare(
     let is_backward = is_full || matches!(level, Level::Backward | Level::BackwardTransitive);
     let is_forward = is_full || matches!(level, Level::Forward | Level::ForwardTransitive);
 
-    let reasons_against = |schema: &Schema, name: &str| -> schemas::Result<Vec<Reason>> {
+    let reasons_against = |schema: &Schema, name: &str| -> registry_client::Result<Vec<Reason>> {
         let old = Named { schema, name };
         let new = Named { schema: &source.schema, name: "the new schema" };
         let mut conflicts = Vec::new();
@@ -353,7 +351,7 @@ pub(super) fn reasons(
     reader: Named<'_>,
     writer: Named<'_>,
     policy: Policy,
-) -> schemas::Result<Vec<Reason>> {
+) -> registry_client::Result<Vec<Reason>> {
     let reason = |difference: &Difference| {
         let Difference { error_type, path, reason } =
             difference.with_names(reader.name, writer.name);

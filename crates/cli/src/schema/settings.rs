@@ -1,7 +1,7 @@
 //! `chronik schema compatibility` and `chronik schema mode`.
 
-use chronik_admin::schemas::{Registry, context_of};
 use chronik_registry::api::{Config, Level, Mode};
+use chronik_registry_client::{Registry, context_of};
 use clap::Args;
 use clap_complete::{ArgValueCandidates, CompletionCandidate};
 use serde_json::json;

@@ -1,7 +1,7 @@
 //! `chronik schema show`.
 
-use chronik_admin::schemas::{Registry, Version, text::readable};
 use chronik_registry::api::{Metadata, Reference, RuleSet};
+use chronik_registry_client::{Registry, Version, text::readable};
 use chronik_schema::framing::{Guid, SchemaId};
 use clap::Args;
 use clap_complete::ArgValueCandidates;

@@ -2,13 +2,13 @@
 
 mod bookmark;
 
-use chronik_admin::records::{
+use chronik_client::{
+    Client, ConsumedRecord, Isolation, PartitionName, ProducerOptions, Range, ReadOptions,
+};
+use chronik_records::{
     copy::{Goal, Placement, Route, Router},
     merge::Merge,
     write::{Writer, Written},
-};
-use chronik_client::{
-    Client, ConsumedRecord, Isolation, PartitionName, ProducerOptions, Range, ReadOptions,
 };
 use chronik_types::ErrorCode;
 use clap::Args;

@@ -6,10 +6,10 @@ use chronik_admin::{
     groups,
     lookup::{Lookup, Unchecked},
     retention::count_records,
-    schemas::Part,
     tier::{self, Usage},
 };
 use chronik_client::{Client, GroupPositions, Isolation, PartitionName, Topic};
+use chronik_registry_client::Part;
 use clap::Args;
 use serde::Serialize;
 

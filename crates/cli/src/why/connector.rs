@@ -4,11 +4,13 @@ use std::sync::Arc;
 
 use chronik_admin::{
     command_line::command,
-    connect::{CHECKS, Cluster, ConnectorDiagnosis, ConnectorSummary, Kafka, announced_workers},
     findings::Finding,
     lookup::{Lookup, Unchecked},
-    schemas::Decoder,
 };
+use chronik_connect::{
+    CHECKS, Cluster, ConnectorDiagnosis, ConnectorSummary, Kafka, announced_workers,
+};
+use chronik_registry_client::Decoder;
 use futures_util::future::join_all;
 
 use super::Diagnosis;

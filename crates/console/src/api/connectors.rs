@@ -10,13 +10,13 @@ use std::time::Duration;
 use axum::{Extension, Json, extract::Path, http::StatusCode};
 use chronik_admin::{
     command_line::command,
-    connect::{
-        self, Cluster, ConnectorDescription, ConnectorDiagnosis, ConnectorHealth, ConnectorOffset,
-        ConnectorSummary, Kafka, Plugin, PluginKey,
-    },
     findings::Finding,
     lookup::{Lookup, Unchecked},
     rights::Right,
+};
+use chronik_connect::{
+    self as connect, Cluster, ConnectorDescription, ConnectorDiagnosis, ConnectorHealth,
+    ConnectorOffset, ConnectorSummary, Kafka, Plugin, PluginKey,
 };
 use chronik_security::acl::Operation;
 use serde::Serialize;

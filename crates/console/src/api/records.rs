@@ -21,13 +21,13 @@ use base64::{Engine as _, engine::general_purpose::STANDARD};
 use bytes::Bytes;
 use chronik_admin::{
     extent,
-    records::select::FilterTally,
-    schemas,
     transactions::outcomes::{Outcomes, TransactionOutcome},
 };
 use chronik_client::{
     Client, ConsumedRecord, Fetched, Isolation, PartitionName, Range, ReadOptions, Reader,
 };
+use chronik_records::select::FilterTally;
+use chronik_registry_client as registry_client;
 use chronik_schema::msgpack;
 use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
@@ -159,8 +159,10 @@ impl RecordRow {
     /// Adds the JSON of a key and a value with a schema.
     async fn decode(&mut self, view: &View, consumed: &ConsumedRecord, max: usize) {
         let Some(decoder) = view.decoder() else { return };
-        let contents =
-            [(schemas::Part::Key, &mut self.key), (schemas::Part::Value, &mut self.value)];
+        let contents = [
+            (registry_client::Part::Key, &mut self.key),
+            (registry_client::Part::Value, &mut self.value),
+        ];
         for (part, content) in contents {
             if let Some(content) = content {
                 content.schema = coding::decode(decoder, consumed, part, max).await;

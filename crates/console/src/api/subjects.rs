@@ -6,12 +6,11 @@ use axum::{
     Extension, Json,
     extract::{Path, Query},
 };
-use chronik_admin::{
-    explanation::Cause,
-    lookup::Unchecked,
-    schemas::{self, CONCURRENCY, Part, Registry, Version, text},
-};
+use chronik_admin::{explanation::Cause, lookup::Unchecked};
 use chronik_registry::api::{self, SchemaBody};
+use chronik_registry_client::{
+    self as registry_client, CONCURRENCY, Part, Registry, Version, text,
+};
 use chronik_schema::{Difference, Format, Policy, Schema};
 use futures_util::{StreamExt as _, stream};
 use serde::{Deserialize, Serialize};
@@ -166,9 +165,9 @@ async fn latest(registry: &Registry, names: Vec<String>) -> (Vec<SubjectRow>, Op
     });
     let mut responses = stream::iter(requests).buffered(CONCURRENCY);
     let mut rows = Vec::new();
-    let mut failure = None::<schemas::Error>;
+    let mut failure = None::<registry_client::Error>;
     for subject in names {
-        let is_down = failure.as_ref().is_some_and(schemas::Error::is_outage);
+        let is_down = failure.as_ref().is_some_and(registry_client::Error::is_outage);
         let response = if is_down { None } else { responses.next().await };
         let body = response.transpose().unwrap_or_else(|error| {
             failure = Some(error).filter(|error| error.cause != Cause::NotFound).or(failure.take());
@@ -214,13 +213,15 @@ async fn describe(
     let version = selection.version.or(versions.last().or(all.last()).copied());
     let body = registry.version(&subject, version.map_or(Version::Latest, Version::Number)).await?;
     let reference = |api::Reference { name, subject: other, version }| {
-        let context = if other.starts_with(":.") { "" } else { schemas::context_of(&subject) };
+        let context =
+            if other.starts_with(":.") { "" } else { registry_client::context_of(&subject) };
         SchemaReference { name, subject: format!("{context}{other}"), version }
     };
     let mut unchecked = Unchecked::default();
-    let config = schemas::optional_setting(config).or_note("the compatibility", &mut unchecked);
-    let own = schemas::optional_setting(own).or_note("the compatibility", &mut unchecked);
-    let mode = schemas::optional_setting(mode).or_note("the mode", &mut unchecked);
+    let config =
+        registry_client::optional_setting(config).or_note("the compatibility", &mut unchecked);
+    let own = registry_client::optional_setting(own).or_note("the compatibility", &mut unchecked);
+    let mode = registry_client::optional_setting(mode).or_note("the mode", &mut unchecked);
 
     Ok(Json(SubjectDetail {
         unchecked,

@@ -15,13 +15,13 @@ use std::{
 
 use axum::http::StatusCode;
 use bytes::Bytes;
-use chronik_admin::{
-    filter::Filter,
-    records::select::{FilterTally, shortened},
-    schemas::{Decoder, Part},
-};
 use chronik_client::{ConsumedRecord, PartitionName, Record, RecordHeader};
 use chronik_env::{Child, ChildKind};
+use chronik_records::{
+    filter::Filter,
+    select::{FilterTally, shortened},
+};
+use chronik_registry_client::{Decoder, Part};
 use chronik_types::Timestamp;
 use tokio::{
     io::{AsyncReadExt as _, AsyncWriteExt as _, BufWriter},

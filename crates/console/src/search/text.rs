@@ -1,7 +1,7 @@
 //! The search for plain text in records.
 
-use chronik_admin::schemas::{Decoder, Part};
 use chronik_client::ConsumedRecord;
+use chronik_registry_client::{Decoder, Part};
 use regex::bytes::Regex;
 
 use super::decoded;

@@ -2,7 +2,7 @@
 
 use std::{borrow::Cow, time::Duration};
 
-use chronik_admin::records::select::shortened;
+use chronik_records::select::shortened;
 use serde::Deserialize as _;
 use serde_json::{Map, Value};
 use utoipa::{

@@ -2,8 +2,8 @@
 
 use std::{fmt, str::FromStr};
 
-use chronik_admin::records::select::shortened;
 use chronik_client::jobs;
+use chronik_records::select::shortened;
 use serde::{Deserialize, Serialize};
 
 use super::before_upgrade::SessionReceipt;

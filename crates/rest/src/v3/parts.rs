@@ -3,7 +3,7 @@
 use std::slice;
 
 use bytes::Bytes;
-use chronik_admin::schemas::{Part, Version};
+use chronik_registry_client::{Part, Version};
 use chronik_schema::Format as Language;
 use serde::{Deserialize, Serialize};
 use serde_json::value::RawValue;

@@ -13,8 +13,8 @@ use axum::{
     response::{IntoResponse, Response},
 };
 use bytes::Bytes;
-use chronik_admin::schemas::Part;
 use chronik_client::Record;
+use chronik_registry_client::Part;
 use chronik_security::acl::Operation;
 use chronik_types::Timestamp;
 use futures_util::stream::{self, StreamExt as _};

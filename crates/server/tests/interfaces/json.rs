@@ -6,11 +6,11 @@ use chronik_admin::{
     groups::{Description, Queue, QueuePartition},
     history::{History, MinuteSummary},
     measurements::ApiLatency,
-    schemas::import::Summary,
     tier::{Cause, LostOffsets, Restore, RestorePlan, Status, Verification},
     transactions::{Transaction, hanging::HangingTransaction},
 };
 use chronik_client::{Group, GroupMember, PartitionName, StreamsMember, Subtopology, Topology};
+use chronik_registry_client::import::Summary;
 use serde_json::{Value, json};
 
 use super::{Entries, commands};

@@ -6,9 +6,9 @@
 use std::{collections::BTreeMap, sync::Arc};
 
 use axum::{Extension, Json, extract::Path, http::StatusCode};
-use chronik_admin::connect::{
-    self, Action, Cluster, ConnectorDifference, ConnectorFile, ConnectorSummary, FILE_BYTES_MAX,
-    OffsetChange, Plan,
+use chronik_connect::{
+    self as connect, Action, Cluster, ConnectorDifference, ConnectorFile, ConnectorSummary,
+    FILE_BYTES_MAX, OffsetChange, Plan,
 };
 use chronik_security::acl::Operation;
 use serde::{Deserialize, Serialize};

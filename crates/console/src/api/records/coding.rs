@@ -2,8 +2,8 @@
 
 use std::time::Duration;
 
-use chronik_admin::schemas::{Decoded, Decoder, Encoder, Part, Version};
 use chronik_client::{ConsumedRecord, Record};
+use chronik_registry_client::{Decoded, Decoder, Encoder, Part, Version};
 use chronik_schema::framing::SchemaId;
 use serde::Serialize;
 use utoipa::ToSchema;

@@ -3,18 +3,15 @@
 use axum::{Extension, Json, extract::Path};
 use base64::{Engine as _, engine::general_purpose::STANDARD};
 use bytes::Bytes;
-use chronik_admin::{
-    extent,
-    records::{
-        load::{self, CsvOptions, Entry, Layout, LoadError, Recipient, Source},
-        placement::{self, Detection},
-        select::shortened,
-        write::Target,
-    },
-    schemas::Part,
-    units::plural,
-};
+use chronik_admin::{extent, units::plural};
 use chronik_client::Record;
+use chronik_records::{
+    load::{self, CsvOptions, Entry, Layout, LoadError, Recipient, Source},
+    placement::{self, Detection},
+    select::shortened,
+    write::Target,
+};
+use chronik_registry_client::Part;
 use chronik_schema::json::{self, Comments, Value};
 use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
@@ -110,7 +107,7 @@ async fn load_file(
     if let Some(schema) = &file.value_schema {
         let of_values =
             PartEncoder::find(&view, &topic, Part::Value, schema, file.message.as_deref()).await?;
-        options.fields = of_values.encoder.fields();
+        options.fields = load::SchemaFields::of(&of_values.encoder);
         encoders.push(of_values);
     }
     let layout = layout_of(file.input, options)?;

@@ -3,17 +3,14 @@
 use std::collections::BTreeSet;
 
 use axum::{Extension, Json, extract::Path};
-use chronik_admin::{
-    extent,
-    lookup::Unchecked,
-    records::{
-        placement::{self, Detection},
-        write::{Target, Writer, Written},
-    },
-    retention, schemas,
-};
+use chronik_admin::{extent, lookup::Unchecked, retention};
 use chronik_client::{Client, PartitionName, Producer, ProducerOptions, Record, RecordHeader};
 use chronik_protocol::compression::CompressionType;
+use chronik_records::{
+    placement::{self, Detection},
+    write::{Target, Writer, Written},
+};
+use chronik_registry_client as registry_client;
 use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
 use utoipa_axum::{router::OpenApiRouter, routes};
@@ -121,8 +118,8 @@ async fn produce(
     }
 
     let encoded = [
-        (schemas::Part::Key, new.key_schema, None),
-        (schemas::Part::Value, new.value_schema, new.message),
+        (registry_client::Part::Key, new.key_schema, None),
+        (registry_client::Part::Value, new.value_schema, new.message),
     ];
     for ((part, schema, message), is_copied) in encoded.into_iter().zip(copied) {
         if let Some(schema) = schema.filter(|_| !is_copied && part.of(&record).is_some()) {

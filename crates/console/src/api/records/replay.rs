@@ -1,13 +1,9 @@
 //! Copies of selected records, in their own topic or another one.
 
 use axum::{Extension, Json, extract::Path};
-use chronik_admin::{
-    extent,
-    records::copy::{Goal, Placement, Route, Router},
-    transactions::outcomes::TransactionOutcome,
-    units::plural,
-};
+use chronik_admin::{extent, transactions::outcomes::TransactionOutcome, units::plural};
 use chronik_client::{ConsumedRecord, PartitionName};
+use chronik_records::copy::{Goal, Placement, Route, Router};
 use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
 use utoipa_axum::{router::OpenApiRouter, routes};

@@ -5,8 +5,8 @@ use axum::{
     extract::{Path, Query},
     http::StatusCode,
 };
-use chronik_admin::schemas::Registry;
 use chronik_registry::api::{self, Config, Level, SchemaBody};
+use chronik_registry_client::Registry;
 use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
 use utoipa_axum::{router::OpenApiRouter, routes};

@@ -1,0 +1,40 @@
+//! Any schema registry with Confluent's REST API, and records with schemas.
+//!
+//! ```text
+//!  Decoder, import ─► Registry ─► Transport: HTTP, or the registry of the same process
+//! ```
+//!
+//! Names, schemas and messages are the text of users and other programs. Callers escape them for their output.
+//!
+//! **Not here:** the formats (`schema`), the bodies of the API (`registry`), schema files (`cli`).
+
+mod client;
+mod decoder;
+mod encoder;
+mod error;
+mod http;
+use chronik_admin::lookup::Lookup;
+
+pub mod import;
+mod references;
+pub mod text;
+
+pub use self::{
+    client::{Registry, Request, Transport, Version},
+    decoder::{Decoded, Decoder, Part, Undecoded},
+    encoder::Encoder,
+    error::{Error, Result},
+    http::HttpOptions,
+    references::{Dependency, context_of, format_of, parse, referenced_subject},
+};
+
+/// The requests that one operation sends at the same time.
+pub const CONCURRENCY: usize = 8;
+
+/// A setting of a registry as a lookup; `None` if the registry has no such setting.
+pub fn optional_setting<T>(result: Result<T>) -> Lookup<Option<T>> {
+    match result {
+        Err(error) if error.is_unsupported() => Lookup::Known(None),
+        result => result.map(Some).into(),
+    }
+}
