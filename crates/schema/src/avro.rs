@@ -4,6 +4,7 @@ mod compatibility;
 mod decoder;
 mod defaults;
 mod encoder;
+mod fields;
 mod input;
 mod logical;
 mod parser;
@@ -15,6 +16,7 @@ mod types;
 mod union;
 mod validator;
 
+use crate::fields::Field;
 use crate::json::Json;
 use crate::limits::Budget;
 use crate::typed::{Datum, Typed};
@@ -93,6 +95,10 @@ impl AvroSchema {
 
     pub(crate) fn sample(&self) -> Datum<'_> {
         typed::sample(&self.types, self.root)
+    }
+
+    pub(crate) fn fields(&self) -> Vec<Field> {
+        fields::of(&self.types, self.root)
     }
 
     pub(crate) fn validate(&self, bytes: &[u8]) -> Result<(), Error> {

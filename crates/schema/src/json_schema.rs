@@ -11,6 +11,7 @@
 
 mod assertions;
 mod compare;
+mod fields;
 mod graph;
 mod keywords;
 mod layout;
@@ -27,6 +28,7 @@ mod validate;
 use std::sync::OnceLock;
 
 use self::graph::Graph;
+use crate::fields::Field;
 use crate::json::{self, Comments, Json};
 use crate::limits::{Budget, check_output};
 use crate::typed::json::Layout;
@@ -95,6 +97,10 @@ impl JsonSchema {
 
     pub(crate) fn layout(&self) -> &Layout {
         self.layout.get_or_init(|| layout::of(&self.graph))
+    }
+
+    pub(crate) fn fields(&self) -> Vec<Field> {
+        fields::of(&self.graph, self.layout())
     }
 
     pub(crate) fn record_name(&self) -> Option<String> {

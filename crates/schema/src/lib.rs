@@ -6,6 +6,7 @@ mod avro;
 mod decimal;
 mod difference;
 mod error;
+pub mod fields;
 pub mod framing;
 pub mod json;
 mod json_schema;

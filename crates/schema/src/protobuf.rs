@@ -13,6 +13,7 @@ mod decode;
 mod descriptor;
 mod encode;
 mod field_mask;
+mod fields;
 mod lexer;
 mod link;
 mod loose_indexes;
@@ -215,6 +216,10 @@ impl ProtobufSchema {
 
     pub(crate) fn sample(&self, message: &[usize]) -> Datum<'_> {
         self.message(message).map_or(Datum::Null, |id| typed::sample(&self.types, id))
+    }
+
+    pub(crate) fn fields(&self, message: &[usize]) -> Vec<crate::fields::Field> {
+        self.message(message).map(|id| fields::of(&self.types, id)).unwrap_or_default()
     }
 
     pub(crate) fn validate(&self, message: &[usize], bytes: &[u8]) -> Result<(), Error> {

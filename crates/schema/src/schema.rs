@@ -4,6 +4,7 @@ use std::fmt;
 use std::sync::Arc;
 
 use crate::avro::AvroSchema;
+use crate::fields::Field;
 use crate::framing::Payload;
 use crate::json::{self, Comments};
 use crate::json_schema::JsonSchema;
@@ -267,6 +268,16 @@ impl Schema {
             Parsed::Avro(schema) => avro_field_names(&schema.canonical()).unwrap_or_default(),
             Parsed::Json(schema) => property_names(&schema.canonical()).unwrap_or_default(),
             Parsed::Protobuf(schema) => schema.field_names(),
+        }
+    }
+
+    /// The fields of its values with their types; none if those are no objects. `message` is [`Payload::message`].
+    #[must_use]
+    pub fn fields(&self, message: &[usize]) -> Vec<Field> {
+        match &*self.0 {
+            Parsed::Avro(schema) => schema.fields(),
+            Parsed::Json(schema) => schema.fields(),
+            Parsed::Protobuf(schema) => schema.fields(or_first(message)),
         }
     }
 

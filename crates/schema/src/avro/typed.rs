@@ -29,7 +29,7 @@ pub(super) fn sample(types: &Types, root: Id) -> Datum<'_> {
         .sample(root)
 }
 
-fn meaning(avro_type: &Type) -> Option<Meaning> {
+pub(super) fn meaning(avro_type: &Type) -> Option<Meaning> {
     let attribute = |name: &str| {
         avro_type.attributes.iter().find(|(key, _)| key == name).map(|(_, value)| value)
     };

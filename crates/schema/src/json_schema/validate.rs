@@ -42,6 +42,11 @@ impl From<Error> for Stop {
 type Outcome = Result<(), Stop>;
 
 pub(super) fn check(graph: &Graph, json: &Json) -> Result<(), Error> {
+    check_at(graph, 0, json)
+}
+
+/// Checks a value against one subschema.
+pub(super) fn check_at(graph: &Graph, id: NodeId, json: &Json) -> Result<(), Error> {
     let value = to_value(json);
     let is_dynamic = graph.dynamic_anchors.iter().any(|anchors| !anchors.is_empty());
     let mut validation = Validation {
@@ -51,7 +56,7 @@ pub(super) fn check(graph: &Graph, json: &Json) -> Result<(), Error> {
         level: 0,
         alternatives: (!is_dynamic).then(HashMap::new),
     };
-    match validation.test(0, &value, &mut [])? {
+    match validation.test(id, &value, &mut [])? {
         None => Ok(()),
         Some(failure) => Err(explain(graph, &failure, &value)
             .unwrap_or_else(|| Error::invalid("the value is not allowed"))),
