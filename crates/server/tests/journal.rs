@@ -1,4 +1,4 @@
-//! The procedure for a damaged journal in `docs/damage.md`.
+//! The procedure for a damaged journal in `docs/disks.md`.
 
 use std::{
     fs,

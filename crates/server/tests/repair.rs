@@ -1,4 +1,4 @@
-//! Damaged segment files in a cluster of three processes: the procedures of `docs/damage.md`.
+//! Damaged segment files in a cluster of three processes: the procedures of `docs/disks.md`.
 
 use std::fs::{self, File};
 use std::io::Write as _;

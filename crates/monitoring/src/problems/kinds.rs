@@ -54,7 +54,7 @@ kinds! {
          sync. If the disk does not recover, replace it (docs/operations.md#a-failed-disk).";
     DISK_SLOW: "disk_slow", Warn,
         "Check the disk with `iostat -x` on the machine, and its limits and other users. The node returns by itself \
-         when the disk is fast again (docs/shared-disks.md#one-slow-disk).",
+         when the disk is fast again (docs/disks.md#one-slow-disk).",
         "chronik why latency";
     SLOW_NODE_BEHIND: "slow_node_behind", Warn,
         "Stop no other node. Repair or replace the slow disk, or limit the heaviest producers with a quota.",
