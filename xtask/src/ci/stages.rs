@@ -36,7 +36,7 @@ pub const SUITES: &[Stage] = &[
     suite("console", "tests/console/run --quick", &["console"]),
     suite(
         "transactions",
-        "tests/transactions/run --target cluster --test bank --test restarts --test streams",
+        "tests/transactions/run --target cluster --test bank --test restarts --test streams --test manual",
         &["clients"],
     ),
     suite("in-use", "tests/in_use/run --quick", &["clients", "schemas", "minio"]).privileged(),
@@ -67,7 +67,7 @@ pub const SUITES: &[Stage] = &[
     suite("authorization", "tests/differential/run --test secured", &["kafka", "pytest"]),
     suite("mirror", "tests/mirror/run", &["clients"]),
     suite("groups", "tests/groups/run", &["clients"]),
-    suite("cluster", "tests/cluster/run --test check", &["programs", "clients"]),
+    suite("cluster", "tests/cluster/run --test check --test production", &["programs", "clients"]),
     suite("fixture", "tests/packages/run fixture", &["clients"]),
     suite("secure", "tests/cluster/run --test secure", &["programs", "pytest"]).privileged(),
 ];
