@@ -58,7 +58,8 @@ use crate::replication::follower::link_inbox::LinkInbox;
 use crate::replication::leader::LeaderRuntime;
 use crate::replication::leader::leader_partition::LeaderPartition;
 
-/// See the module. Created on first use, so an idle partition uses no memory here.
+/// One replica on this broker: its log, its role, and the requests that wait for its offsets.
+/// Created on first use, so an idle partition uses no memory here.
 pub struct Partition {
     pub tp: TopicPartition,
     /// The topic's name.

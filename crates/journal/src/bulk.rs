@@ -31,7 +31,7 @@ const UNSYNCED_PIECES: usize = 5;
 /// The interval at which a writer that cannot block checks whether a hold has ended.
 const HOLD_CHECK_INTERVAL: Duration = Duration::from_millis(5);
 
-/// See the module.
+/// Paces the bulk writes of one volume, so that light writes do not queue behind them on the disk.
 pub struct BulkBudget {
     clock: Arc<dyn Clock>,
     state: Mutex<BudgetState>,

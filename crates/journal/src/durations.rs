@@ -6,7 +6,7 @@ const BUCKETS: usize = 20;
 /// The upper bound of the first bucket. That of the last one is 17 s, and it also counts longer durations.
 const FIRST_MICROS: u64 = 32;
 
-/// See the module.
+/// Histogram of the durations of one operation, by powers of two, with their sum.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct Durations {
     /// The sum in microseconds.

@@ -100,7 +100,7 @@ pub struct LogPosition {
     pub compacted_end: Offset,
 }
 
-/// A partition log. See the module documentation.
+/// A partition log: batches that are durable through the journal, and read from memory or segments.
 pub struct Log {
     pub(crate) shared: CurrentVolume,
     pub(crate) partition: TopicPartition,

@@ -42,7 +42,7 @@ use crate::volume_health::VolumeHealth;
 /// The directory of the journal in a data directory that is a volume of its own.
 pub const VOLUME_JOURNAL: &str = "volume-journal";
 
-/// See the module. Clones share the storage.
+/// The volumes of a node, and the placement of logs on them. Clones share the storage.
 #[derive(Clone)]
 pub struct Storage {
     primary: Volume,

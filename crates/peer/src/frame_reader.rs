@@ -37,7 +37,7 @@ pub(crate) enum ReadError {
     Io(#[from] io::Error),
 }
 
-/// See the module documentation.
+/// Splits the incoming bytes of a connection into frames, with bounded memory.
 #[derive(Debug)]
 pub(crate) struct FrameReader {
     buffer: BytesMut,

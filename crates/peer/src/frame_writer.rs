@@ -26,7 +26,7 @@ pub(crate) struct OutgoingFrame<T> {
     pub frame: EncodedFrame,
 }
 
-/// See the module documentation.
+/// The outgoing frames of a connection, and the write position in the first one.
 #[derive(Debug)]
 pub(crate) struct FrameWriter<T> {
     frames: VecDeque<OutgoingFrame<T>>,

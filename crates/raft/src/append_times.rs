@@ -20,7 +20,7 @@ struct Sample {
     at: Monotonic,
 }
 
-/// See the module documentation.
+/// Sampled append times of recent entries, which give the age of an uncommitted entry.
 pub(crate) struct AppendTimes {
     samples: VecDeque<Sample>,
     span: Duration,

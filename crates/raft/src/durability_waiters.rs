@@ -37,7 +37,7 @@ impl Waiter {
     }
 }
 
-/// See the module documentation.
+/// Notifies openraft and the proposers of metadata log entries when those entries are durable.
 #[derive(Default)]
 pub(crate) struct DurabilityWaiters {
     log: OnceLock<Weak<Log>>,

@@ -15,7 +15,7 @@ const BYTES_MAX: usize = 16 << 20;
 /// Memory of an entry in addition to its encoded bytes.
 const ENTRY_OVERHEAD_BYTES: usize = 200;
 
-/// See the module documentation.
+/// Bounded cache of the newest entries of the metadata log.
 #[derive(Default)]
 pub(crate) struct RecentEntries {
     entries: VecDeque<Entry>,

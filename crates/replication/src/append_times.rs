@@ -11,7 +11,7 @@ use chronik_types::{Monotonic, Offset};
 /// follower is detected at most one such interval late, and never early.
 pub(crate) const SAMPLES_MAX: u32 = 8;
 
-/// Samples of append times; see the module documentation.
+/// Sampled append times of offsets, which show how long a follower has been lagging.
 #[derive(Debug, Default)]
 pub(crate) struct AppendTimes {
     samples: Vec<Sample>,

@@ -107,7 +107,7 @@ enum SubscriptionState {
     Accepted(SubscriptionId),
 }
 
-/// State of a partition follower; see the module documentation.
+/// State machine of a partition follower: its subscription, its log position and its acknowledgements.
 #[derive(Debug)]
 pub struct Follower {
     tp: TopicPartition,

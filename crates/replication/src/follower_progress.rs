@@ -4,7 +4,7 @@ use chronik_types::{BrokerEpoch, BrokerId, Monotonic, Offset};
 
 use crate::subscription::SubscriptionId;
 
-/// State of one follower; see the module documentation.
+/// The acknowledgements and the in-sync state of one follower, as its leader tracks them.
 #[derive(Clone, Debug)]
 pub(crate) struct FollowerProgress {
     pub(crate) id: BrokerId,

@@ -52,7 +52,7 @@ use crate::messages::{LeaderWatermarks, PartitionSubscribe, SubscribeResponse};
 use crate::mutations;
 use crate::subscription::SubscriptionId;
 
-/// State of a partition leader; see the module documentation.
+/// State machine of a partition leader: its followers, the in-sync set and the high watermark.
 #[derive(Debug)]
 pub struct Leader {
     broker_id: BrokerId,

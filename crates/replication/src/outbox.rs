@@ -67,7 +67,7 @@ struct Entry {
     watermark_queued: bool,
 }
 
-/// Outbox of one follower session; see the module documentation.
+/// The subscriptions of one follower session that have records or watermarks to send.
 #[derive(Debug, Default)]
 pub struct Outbox {
     entries: Vec<Option<Entry>>,

@@ -18,7 +18,7 @@ use crate::subscription::SubscriptionId;
 /// Credit that was not used for this long expires, because the next move can have a lower throttle.
 const IDLE_TIME_MAX: Duration = Duration::from_secs(3);
 
-/// See the module.
+/// The bytes that a leader may still send for the replicas that one follower throttles.
 #[derive(Debug, Default)]
 pub struct ThrottleCredit {
     /// Negative after a batch that was larger than the credit.

@@ -68,7 +68,7 @@ pub struct Awaited {
     lines: LinesOf,
 }
 
-/// See the module.
+/// Sends the requests of a scenario to one broker, and records the responses.
 #[derive(Debug)]
 pub struct Session {
     target: SocketAddr,

@@ -61,7 +61,7 @@ pub enum RegistrationError {
     Incarnations(String),
 }
 
-/// The lifecycle of this broker; see the module documentation.
+/// Registers this broker at the controller, sends its heartbeats, and runs its controlled shutdown.
 pub(crate) struct Lifecycle {
     env: Env,
     options: Options,

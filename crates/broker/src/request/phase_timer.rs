@@ -22,7 +22,7 @@ use crate::request::context::RequestContext;
 /// Longer client IDs are shortened to this number of characters.
 const CLIENT_ID_MAX: usize = 256;
 
-/// See the module. The request and its response share it.
+/// Measures the phases of one request. The request and its response share the timer.
 pub(crate) struct PhaseTimer {
     api: ApiKey,
     client_id: Option<Arc<str>>,

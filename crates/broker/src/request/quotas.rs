@@ -22,7 +22,7 @@ use crate::request::context::RequestContext;
 use crate::request::processing_time;
 use crate::{HTTP_CLIENT_ID, mutations};
 
-/// See the module.
+/// Usage of each client quota on this broker, from which the throttle times are computed.
 pub(crate) struct ClientQuotas {
     windows: Windows,
     /// The quotas that any entity has, as bits. Without quotas, requests need only this check.

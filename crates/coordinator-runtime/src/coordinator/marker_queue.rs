@@ -124,7 +124,7 @@ pub(super) struct MarkerMessage {
     pub markers: Vec<TransactionMarker>,
 }
 
-/// See the module.
+/// Outstanding transaction markers, in one lane for each partition leader.
 #[derive(Debug, Default)]
 pub(super) struct MarkerQueue {
     lanes: BTreeMap<LaneId, Lane>,

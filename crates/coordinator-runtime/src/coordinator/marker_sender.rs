@@ -24,7 +24,7 @@ const WRITE_TIMEOUT: Duration = Duration::from_secs(1);
 /// The time after which a marker is sent again, unless the metadata image changes earlier.
 const RETRY_DELAY: Duration = Duration::from_millis(500);
 
-/// See the module.
+/// Sends queued transaction markers to the partition leaders, and reports the written ones.
 #[derive(Default)]
 pub(crate) struct MarkerSender {
     queue: Mutex<MarkerQueue>,

@@ -6,7 +6,7 @@ use chronik_log::LogListener;
 use chronik_types::Offset;
 use parking_lot::RwLock;
 
-/// See the module. The log outlives the terms of its partition.
+/// Forwards the events of a log to the current role term. The log outlives those terms.
 #[derive(Default)]
 pub struct LogEvents {
     /// Weak, because the partition has a reference to the log, and the log to this listener.

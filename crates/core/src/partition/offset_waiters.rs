@@ -27,7 +27,7 @@ pub enum AckCondition {
     Stable(Offset),
 }
 
-/// The waiters of one partition. See the module.
+/// Requests that wait until an offset of one partition is durable, replicated or stable.
 pub struct OffsetWaiters {
     durable: WaiterQueue,
     replicated: WaiterQueue,

@@ -30,7 +30,7 @@ use crate::replication::follower::lag_signs::LagSigns;
 use crate::replication::follower::link::Link;
 use crate::replication::follower::link_inbox::LinkInbox;
 
-/// See the module.
+/// The links of this broker to the leaders of the partitions that it follows.
 pub struct LeaderLinks {
     me: BrokerId,
     peers: Peers,

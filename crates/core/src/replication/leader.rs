@@ -27,7 +27,7 @@ use crate::replication::leader::idle_additions::IdleAdditions;
 use crate::replication::leader::isr_changes::IsrChanges;
 use crate::replication::leader::lag_timers::LagTimers;
 
-/// See the module.
+/// Replication state that all partitions led by this broker share.
 pub struct LeaderRuntime {
     /// This broker.
     pub me: BrokerId,

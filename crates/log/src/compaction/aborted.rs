@@ -5,7 +5,7 @@ use chronik_types::{Offset, ProducerId};
 
 use crate::transactions::AbortedTransaction;
 
-/// See the module. Contains all of them, also those whose marker is behind the range.
+/// All aborted transactions that overlap a range of offsets, also those whose marker is after it.
 #[derive(Debug, Default)]
 pub(crate) struct AbortedRange {
     /// Producer, first offset and marker offset, in this order.

@@ -12,7 +12,7 @@ use crate::compaction::selection::ClosedSegment;
 use crate::error::ReadError;
 use crate::segment::path_of;
 
-/// See the module.
+/// Reads the batches of consecutive segments, with the aborted transactions that overlap them.
 #[derive(Default)]
 pub(crate) struct BatchSource {
     segments: VecDeque<ClosedSegment>,

@@ -11,7 +11,7 @@ use crate::compaction::selection::ClosedSegment;
 use crate::error::CompactionError;
 use crate::segment::Segment;
 
-/// See the module.
+/// Second pass of a compaction round: rewrites one group of segments as a single segment.
 pub(crate) struct GroupRewrite {
     segments: Vec<ClosedSegment>,
     source: BatchSource,

@@ -17,7 +17,7 @@ const EMPTY: Slot = [0; 3];
 /// Bytes of a slot.
 pub(crate) const SLOT_BYTES: usize = size_of::<Slot>();
 
-/// See the module.
+/// Hash table with the latest offset of each key that a compaction round covers.
 pub(crate) struct KeyMap {
     hasher: SipHasher13,
     /// The home slots, and spare slots for keys whose home is near the end.

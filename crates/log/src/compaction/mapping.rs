@@ -8,7 +8,7 @@ use crate::compaction::key_map::{KeyMap, SLOT_BYTES};
 use crate::compaction::round::CompactionRound;
 use crate::error::CompactionError;
 
-/// See the module.
+/// First pass of a compaction round: reads the dirty part of a log into the key map.
 pub(crate) struct Mapping {
     pub(crate) round: CompactionRound,
     source: BatchSource,

@@ -11,7 +11,7 @@ use chronik_types::{Offset, ProducerId};
 use crate::mutations;
 use crate::producers::Producers;
 
-/// See the module.
+/// The batches that compaction must keep, because the producer state is rebuilt from them.
 #[derive(Debug, Default)]
 pub(crate) struct ProducerBatches {
     /// The last offset of each batch in the state, in order.

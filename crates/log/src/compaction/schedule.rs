@@ -29,7 +29,7 @@ struct Lists {
     failed: BTreeSet<LogId>,
 }
 
-/// See the module.
+/// The logs that must be checked for compaction, and those that are due for it.
 #[derive(Debug, Default)]
 pub(crate) struct CompactionSchedule {
     lists: Mutex<Lists>,

@@ -19,7 +19,7 @@ use crate::segment::active::{ActiveSegment, SegmentWrite};
 use crate::segment::{SEGMENT_SUFFIXES, Segment};
 use crate::transactions::AbortedTransaction;
 
-/// See the module.
+/// Writes the files of a compacted segment, under temporary names until the swap.
 pub(crate) struct SegmentOutput {
     config: Arc<LogConfig>,
     /// In the order of [`SEGMENT_SUFFIXES`].

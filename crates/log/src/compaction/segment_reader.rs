@@ -13,7 +13,7 @@ use chronik_types::Offset;
 use crate::error::DiskError;
 use crate::segment::scan::{check_continues, check_end};
 
-/// See the module.
+/// Reads the batches of one segment for compaction, and bypasses the page cache.
 pub(crate) struct SegmentReader {
     path: PathBuf,
     file: Arc<dyn DiskFile>,

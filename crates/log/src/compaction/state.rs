@@ -4,7 +4,7 @@ use std::sync::Arc;
 
 use chronik_types::{Offset, Purged};
 
-/// See the module.
+/// The progress of compaction in one log, and the flags that coordinate it with flushes and reads.
 #[derive(Debug, Default)]
 pub(crate) struct CompactionState {
     /// The tombstones and transaction markers that compaction has removed, here or in the log from which

@@ -119,7 +119,7 @@ impl MeasuredRequest {
     }
 }
 
-/// See the module.
+/// Time per phase, and the slowest requests, of the last ten minutes.
 #[derive(Default)]
 pub struct RecentRequests {
     minutes: Mutex<VecDeque<Minute>>,

@@ -14,7 +14,7 @@ use super::Leader;
 /// The high watermark waits for a follower that reaches it within this time, and for no longer than this.
 const WAIT_MAX: Duration = Duration::from_secs(3);
 
-/// See the module.
+/// A slow follower for which the high watermark waits, so that it can join the in-sync set.
 #[derive(Debug)]
 pub(super) struct AwaitedFollower {
     id: BrokerId,

@@ -44,7 +44,7 @@ pub struct TopicView {
     pub in_sync: bool,
 }
 
-/// See the module.
+/// A simulated client's view of the cluster: its metadata, and one connection for each broker.
 pub struct Cluster {
     pub rng: Rng,
     history: Rc<History>,

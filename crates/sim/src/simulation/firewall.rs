@@ -46,7 +46,7 @@ impl Packets {
     }
 }
 
-/// See the module.
+/// Holds back the packets between nodes that match a rule, until the rule ends.
 #[derive(Default)]
 pub struct Firewall {
     rules: Vec<Rule>,

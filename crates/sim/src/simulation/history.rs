@@ -99,7 +99,7 @@ pub struct Committed {
     pub found: i64,
 }
 
-/// See the module.
+/// The record of all client operations of a run, which the checks evaluate.
 #[derive(Default)]
 pub struct History {
     next_token: Cell<Token>,

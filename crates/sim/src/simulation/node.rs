@@ -95,7 +95,7 @@ impl QuorumSetting {
 /// A request to the schema registry, with the channel for its response.
 type RegistryCall = (Request, oneshot::Sender<Response>);
 
-/// See the module.
+/// The disk and the settings of a simulated broker, which survive its crashes.
 pub struct Machine {
     pub id: NodeId,
     pub disk: RefCell<SimDisk>,

@@ -40,7 +40,7 @@ const TIME_LIMITS: [&str; 4] = [
 const TUNING: [&str; 4] =
     ["journal.recycle=", "journal.direct.io=", "log.segment.bytes=", "log.cleaner.dedupe."];
 
-/// See the module.
+/// The cluster, the workload and the faults of one run, derived from its seed.
 #[derive(Clone)]
 pub struct Plan {
     pub nodes: u64,

@@ -12,7 +12,7 @@ use chronik_types::{BrokerId, PartitionId, TopicPartition};
 
 use crate::Broker;
 
-/// The topics that are visible to clients; see the module documentation.
+/// The topics that clients see: the committed ones, and those that were acknowledged before a commit.
 pub(crate) struct TopicView {
     /// The source of leaders, in-sync replicas, epochs and brokers.
     pub committed: MetadataImage,

@@ -17,7 +17,7 @@ use crate::replication::follower::committed_records;
 use crate::replication::follower::link_inbox::LinkInbox;
 use crate::replication::log_position::log_position;
 
-/// See the module.
+/// The subscription and the replica of one followed partition.
 pub(crate) struct FollowerPartition {
     pub leader_epoch: LeaderEpoch,
     /// The current subscription, which may not be accepted yet.

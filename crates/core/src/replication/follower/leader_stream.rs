@@ -21,7 +21,7 @@ use crate::replication::codec::from_leader;
 /// A wait for append capacity of this length is a sign that the broker does not keep up.
 const LONG_WAIT: Duration = Duration::from_secs(1);
 
-/// See the module.
+/// Reads the messages of one stream from a leader, and reserves append capacity for their data.
 pub(crate) struct LeaderStream {
     receiver: StreamReceiver,
     pub window: CreditWindow,

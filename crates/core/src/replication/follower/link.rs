@@ -59,7 +59,7 @@ const STEP_CHECK_INTERVAL: Duration = Duration::from_millis(50);
 /// A follower whose appends take this long until their sync does not keep up.
 const LATE_SYNC_TIME: Duration = Duration::from_secs(3);
 
-/// See the module.
+/// Replicates all partitions that this broker follows from one leader.
 pub(super) struct Link {
     core: Arc<Core>,
     inbox: Arc<LinkInbox>,

@@ -9,7 +9,7 @@ use chronik_types::{BrokerId, TopicPartition};
 use parking_lot::Mutex;
 use tokio::sync::Notify;
 
-/// See the module.
+/// The partitions that the link to one leader must check next.
 pub struct LinkInbox {
     pub leader: BrokerId,
     pending: Mutex<PendingPartitions>,

@@ -31,7 +31,7 @@ use tokio::sync::Notify;
 
 use crate::replication::leader::throttles::CHECK_INTERVAL;
 
-/// See the module.
+/// The subscriptions of one follower at this leader, and the pending messages of its streams.
 pub struct FollowerSession {
     pub follower: BrokerId,
     /// The epoch of the follower's registration.

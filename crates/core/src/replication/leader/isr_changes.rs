@@ -10,7 +10,7 @@ use tokio::sync::Notify;
 /// The maximum number of partitions in one AlterPartition request. Each node applies it without a pause.
 pub(super) const PARTITIONS_MAX: usize = 500;
 
-/// See the module.
+/// Queue of the changes of in-sync sets that this broker proposes to the controller.
 #[derive(Default)]
 pub struct IsrChanges {
     queued: Mutex<BTreeMap<TopicPartition, IsrProposal>>,

@@ -12,7 +12,7 @@ use chronik_types::{Monotonic, TopicPartition};
 use parking_lot::Mutex;
 use tokio::sync::Notify;
 
-/// See the module.
+/// Ordered deadlines of the led partitions that have a lagging follower or a proposal to retry.
 #[derive(Default)]
 pub struct LagTimers {
     deadlines: Mutex<BTreeSet<(Monotonic, TopicPartition)>>,

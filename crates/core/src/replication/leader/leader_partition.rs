@@ -33,7 +33,7 @@ use crate::replication::log_position::{is_far_behind, log_position};
 /// The interval in which a partition checks whether its in-sync followers without a subscription are reachable.
 const CHECK_INTERVAL: Duration = Duration::from_secs(1);
 
-/// See the module.
+/// Drives the replication state machine of one led partition, and carries out its effects.
 pub struct LeaderPartition {
     tp: TopicPartition,
     runtime: Arc<LeaderRuntime>,

@@ -2,7 +2,7 @@
 
 use chronik_env::Rng;
 
-/// See the module.
+/// A feature, fault or setting that a run either includes or leaves out entirely.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Part {
     /// Crashes, stops, clock jumps, and faults of the network that end.

@@ -12,7 +12,7 @@ pub const FORMER_NODE: NodeId = 0;
 /// The topic that exists during the whole past. Groups and transactions use the topics with `fixed-` in their names.
 pub const OLD_TOPIC: &str = "old-fixed-topic";
 
-/// See the module.
+/// The changes of nodes that a cluster goes through before the workload and the faults begin.
 pub struct PastPlan {
     /// In the order in which they happen.
     pub changes: Vec<Part>,

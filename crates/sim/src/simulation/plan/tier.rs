@@ -67,7 +67,7 @@ pub enum Restore {
     TakeOver,
 }
 
-/// See the module.
+/// The part of a plan that uses an object store: the backup, and the restore from it.
 pub struct TierPlan {
     pub restore: Restore,
     /// Whether [`EXPIRING`] has a retention time, instead of a size.

@@ -40,7 +40,7 @@ pub struct Reply {
     pub frame: Bytes,
 }
 
-/// See the module.
+/// The state of a simulated group member that all group protocols have in common.
 pub struct Member {
     pub stage: Rc<Stage>,
     pub rng: Rng,

@@ -41,7 +41,7 @@ impl Reply {
     }
 }
 
-/// See the module.
+/// A simulated client of the schema registry, which checks each response.
 pub struct Client {
     pub stage: Rc<Stage>,
     pub rng: Rng,
