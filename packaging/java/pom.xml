@@ -32,6 +32,19 @@
       <version>1.13.4</version>
       <scope>provided</scope>
     </dependency>
+    <!-- Only Spring tests load the classes that use these two. -->
+    <dependency>
+      <groupId>org.springframework</groupId>
+      <artifactId>spring-context</artifactId>
+      <version>7.1.0</version>
+      <scope>provided</scope>
+    </dependency>
+    <dependency>
+      <groupId>org.springframework</groupId>
+      <artifactId>spring-test</artifactId>
+      <version>7.1.0</version>
+      <scope>provided</scope>
+    </dependency>
   </dependencies>
 
   <!-- Without these versions, each release of Maven selects other plugins. -->

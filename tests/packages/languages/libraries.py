@@ -34,6 +34,7 @@ def download_java() -> None:
         empty_test = "class EmptyTest { @org.junit.jupiter.api.Test void passes() {} }"
         (application / "src/test/java/EmptyTest.java").write_text(empty_test)
         command([*maven(MAVEN_REPOSITORY), "test"], cwd=application)
+        command([*maven(MAVEN_REPOSITORY), "test", "-Pcloud-stream"], cwd=application)
 
     # Each run of the tests installs the artifact from the current sources.
     shutil.rmtree(MAVEN_REPOSITORY / "chronik")

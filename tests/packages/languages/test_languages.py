@@ -9,7 +9,8 @@ import tomllib
 from contextlib import contextmanager
 
 import pytest
-from confluent_kafka.admin import AdminClient
+from confluent_kafka import TopicPartition
+from confluent_kafka.admin import AdminClient, OffsetSpec
 from libraries import NODE_MODULES, PACKAGING
 
 TIMEOUT_S = 60
@@ -24,7 +25,7 @@ def application(request):
 
 @contextmanager
 def holding(application):
-    """Yields a process with a broker, after a client has found its topic with one partition."""
+    """Yields a process and the address of its broker, after a client has found its topic with one partition."""
     arguments = [*application.hold, "orders", TIMEOUT_MS]
     pipes = {"stdin": subprocess.PIPE, "stdout": subprocess.PIPE}
     with subprocess.Popen(arguments, cwd=application.folder, **pipes, text=True, start_new_session=True) as process:
@@ -32,7 +33,22 @@ def holding(application):
         assert address
         topics = AdminClient({"bootstrap.servers": address}).list_topics(timeout=TIMEOUT_S).topics
         assert len(topics["orders"].partitions) == 1
-        yield process
+        yield process, address
+
+
+@pytest.fixture
+def real_cluster(java, monkeypatch):
+    """The address of a broker that stands for the cluster of an application. No test may use this broker."""
+    with holding(java) as (_, address):
+        monkeypatch.setenv("REAL_CLUSTER", address)
+        admin = AdminClient({"bootstrap.servers": address})
+        topics = set(admin.list_topics(timeout=TIMEOUT_S).topics)
+        yield address
+
+        (end,) = admin.list_offsets({TopicPartition("orders", 0): OffsetSpec.latest()}).values()
+        assert end.result(TIMEOUT_S).offset == 0
+        assert admin.list_consumer_groups().result(TIMEOUT_S).valid == []
+        assert set(admin.list_topics(timeout=TIMEOUT_S).topics) == topics
 
 
 def test_the_packages_have_the_version_of_the_program():
@@ -58,6 +74,50 @@ def test_java_explains_failures(java):
     assert "Log of the broker" in output and "storage opened" in output
     assert "needs @Chronik(shared = true)" in output
     assert "all Spring tests share one broker" in output
+
+
+def test_spring_replaces_the_addresses_of_the_application(java, real_cluster):
+    classes = "Replaced*,!Replaced$Variables"
+    assert "Tests run: 9, Failures: 0, Errors: 0" in java.run(*MAVEN_TEST, f"-Dtest={classes}")
+
+
+def test_spring_replaces_variables_and_system_properties(java, real_cluster, monkeypatch):
+    monkeypatch.setenv("SPRING_KAFKA_PRODUCER_BOOTSTRAP_SERVERS", real_cluster)
+    monkeypatch.setenv("SPRING_KAFKA_CONSUMER_BOOTSTRAPSERVERS_0", real_cluster)
+    monkeypatch.setenv("SPRING_KAFKA_STREAMS_PROPERTIES_SCHEMA_REGISTRY_URL", f"http://{real_cluster}")
+    monkeypatch.setenv("SPRING_APPLICATION_JSON", json.dumps({"spring.kafka.bootstrap-servers": real_cluster}))
+    system_property = f"-Dspring.kafka.admin.properties.bootstrap.servers={real_cluster}"
+
+    java.run(*MAVEN_TEST, "-Dtest=Replaced$Variables", system_property)
+
+
+def test_spring_replaces_the_addresses_for_a_broker_of_the_test(java, real_cluster):
+    java.run(*MAVEN_TEST, "-Dtest=Replaced$OwnBroker")
+
+
+def test_spring_explains_a_disabled_registry(java, real_cluster):
+    assert "remove schema.registry.listener=" in java.run(*MAVEN_TEST, "-Dtest=NoRegistry")
+
+
+def test_spring_refuses_fixed_addresses(java, real_cluster):
+    output = java.run(*MAVEN_TEST, "-Dtest=Refused*", "-Dsurefire.runOrder=alphabetical", fails=True)
+
+    assert "Tests run: 5, Failures: 0, Errors: 4" in output
+    for bean in ["fixedAdmin", "fixedTemplate", "internalKafkaListenerEndpointRegistry"]:
+        assert f"{bean} has bootstrap.servers={real_cluster}" in output
+    assert f"fixedRegistry has schema.registry.url=http://{real_cluster}" in output
+    assert "Use the property spring.kafka.bootstrap-servers" in output
+
+
+def test_spring_replaces_the_brokers_of_binders(java, real_cluster):
+    java.run(*MAVEN_TEST, "-Pcloud-stream", "-Dtest=Binders")
+
+
+def test_spring_refuses_a_variable_that_a_binder_would_read(java, real_cluster, monkeypatch):
+    monkeypatch.setenv("SPRING_CLOUD_STREAM_KAFKA_BINDER_BROKERS", real_cluster)
+    output = java.run(*MAVEN_TEST, "-Pcloud-stream", "-Dtest=Binders", fails=True)
+
+    assert f"SPRING_CLOUD_STREAM_KAFKA_BINDER_BROKERS={real_cluster}" in output and "Unset it" in output
 
 
 def test_go(go):
@@ -86,13 +146,13 @@ def test_node(node, runner):
 
 @pytest.mark.parametrize("kill", [os.kill, os.killpg])
 def test_nothing_remains_of_a_killed_test(application, data, kill):
-    with holding(application) as process:
+    with holding(application) as (process, _):
         assert list(data.glob("chronik-dev-*"))
         kill(process.pid, signal.SIGKILL)
 
 
 def test_a_broker_that_is_not_stopped_does_not_delay_the_exit(application):
-    with holding(application) as process:
+    with holding(application) as (process, _):
         process.stdin.close()
         assert process.wait(TIMEOUT_S) == 0
 

@@ -31,4 +31,17 @@
       <scope>test</scope>
     </dependency>
   </dependencies>
+
+  <profiles>
+    <profile>
+      <id>cloud-stream</id>
+      <dependencies>
+        <dependency>
+          <groupId>org.springframework.cloud</groupId>
+          <artifactId>spring-cloud-stream-binder-kafka</artifactId>
+          <version>5.1.0</version>
+        </dependency>
+      </dependencies>
+    </profile>
+  </profiles>
 </project>

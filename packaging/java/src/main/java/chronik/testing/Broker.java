@@ -12,6 +12,7 @@ import java.util.Collection;
 import java.util.LinkedHashMap;
 import java.util.List;
 import java.util.Map;
+import java.util.concurrent.CopyOnWriteArrayList;
 import java.util.regex.Matcher;
 import java.util.regex.Pattern;
 import java.util.stream.Collectors;
@@ -23,6 +24,7 @@ import java.util.stream.Collectors;
  */
 public final class Broker implements AutoCloseable {
     private static final String WARNING = "warning: ";
+    private static final List<Broker> RUNNING = new CopyOnWriteArrayList<>();
 
     private final DevProcess process;
     private final String bootstrapServers;
@@ -77,12 +79,18 @@ public final class Broker implements AutoCloseable {
     /** Ends the broker and deletes its data. Further calls do nothing. */
     @Override
     public void close() {
+        RUNNING.remove(this);
         process.stop();
     }
 
     @Override
     public String toString() {
         return "Broker at " + bootstrapServers;
+    }
+
+    /** The brokers that this JVM has started and not closed. */
+    static List<Broker> running() {
+        return List.copyOf(RUNNING);
     }
 
     /** The values of a text field of all nodes. The program prints each JSON field on its own line. */
@@ -157,6 +165,7 @@ public final class Broker implements AutoCloseable {
                 for (String warning : broker.warnings) {
                     System.getLogger(Broker.class.getName()).log(System.Logger.Level.WARNING, warning);
                 }
+                RUNNING.add(broker);
                 return broker;
             } catch (RuntimeException error) {
                 process.stop();

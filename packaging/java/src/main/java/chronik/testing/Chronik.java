@@ -12,7 +12,8 @@ import org.junit.jupiter.api.extension.ExtendWith;
  * Starts a broker for tests, and passes it to their parameters of the type {@link Broker}.
  *
  * <p>The annotation closest to a test applies, with all its options. All Spring tests of a JVM share one broker, whose
- * address is in the property {@code spring.kafka.bootstrap-servers}.
+ * address is in the property {@code spring.kafka.bootstrap-servers}. It also replaces the application's other addresses
+ * of brokers and schema registries.
  */
 @Documented
 @Inherited

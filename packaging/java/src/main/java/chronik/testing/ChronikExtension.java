@@ -34,6 +34,10 @@ final class ChronikExtension
     public void beforeEach(ExtensionContext context) {
         Broker broker = broker(context);
         context.getStore(BROKERS).put(LogSource.class, new LogSource(broker));
+
+        if (isSpringTest(context)) {
+            SpringAddressCheck.checkContextOf(context);
+        }
     }
 
     @Override

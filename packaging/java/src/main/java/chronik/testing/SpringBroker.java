@@ -118,8 +118,8 @@ public final class SpringBroker implements TestExecutionListener {
         Broker broker = ChronikExtension.builderWithoutTopics(options).topics(onceForEachName(topics)).start();
 
         // System properties have precedence over application.properties and environment variables.
-        System.setProperty("spring.kafka.bootstrap-servers", broker.bootstrapServers());
-        System.setProperty("spring.kafka.properties.schema.registry.url", broker.schemaRegistryUrl());
+        System.setProperty(AddressKind.BROKER.commonProperty, broker.bootstrapServers());
+        System.setProperty(AddressKind.REGISTRY.commonProperty, broker.schemaRegistryUrl());
         return new Running(broker, options, topics);
     }
 
