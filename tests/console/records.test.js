@@ -14,7 +14,7 @@ let cluster;
 let browser;
 
 before(async () => {
-  const topics = ["people:2", "dead:1", "jobs:1", `${LONG_NAME}:1`].flatMap((topic) => ["--topic", topic]);
+  const topics = ["people:2", "counts:6", "changes:1", "dead:1", "jobs:1", `${LONG_NAME}:1`].flatMap((topic) => ["--topic", topic]);
   [cluster, browser] = await Promise.all([Cluster.start(["--port", "0", ...topics], 1), launch()]);
 });
 after(async () => {
@@ -76,6 +76,51 @@ test("records before an end time are selected and replayed", async () => {
   });
   await page.getByText("Copied 1 record to jobs").waitFor();
   assert.equal(await cluster.run(["consume", "jobs", "--all"]), "2 h\n");
+  assert.deepEqual(errors, []);
+  await page.context().close();
+});
+
+test("counts are read as numbers, and their keys are deleted where kcat has put them", async () => {
+  const options = ["-K", ":", "--value-format", "long", "--partitioner", "librdkafka"];
+  await cluster.run(["produce", "counts", ...options], "ann:4711\nbob:12\neve:3\n");
+  const { page, errors } = await openPage(browser, cluster.url);
+  await page.goto("/topics/counts/messages?at=ann");
+  await page.getByLabel("Value format").selectOption("long");
+  await page.getByRole("cell", { name: "4711", exact: true }).waitFor();
+
+  await page.locator(".row-link").click();
+  await checkForms(page, "messages-formats");
+  await page.getByRole("button", { name: "Delete key" }).click();
+  await page.getByText("Writes 1 tombstone to counts-3.").waitFor();
+  await complete(page, { fields: {}, command: /-p 3 -k ann --tombstone/, action: "Delete key", name: "delete-key" });
+  await page.getByText("Produced 1 tombstone: counts-3").waitFor();
+
+  await page.getByRole("button", { name: "Produce record" }).click();
+  await page.getByRole("dialog").getByLabel(/^Key(?! encoding)/).fill("bob");
+  await page.getByLabel("Write a tombstone").check();
+  await page.getByText(/Writes 1 tombstone/).waitFor();
+  await complete(page, { fields: {}, command: /counts -k bob --tombstone/, action: "Delete key", name: "tombstone" });
+  await page.getByRole("dialog").waitFor({ state: "detached" });
+
+  const places = await cluster.run(["consume", "counts", "--all", "-f", "%k %p\\n"]);
+  const lines = places.trim().split("\n");
+  assert.deepEqual([lines.length, new Set(lines).size], [5, 3]);
+  assert.deepEqual(errors, []);
+  await page.context().close();
+});
+
+test("a row of Debezium shows its payload", async () => {
+  const envelope = (/** @type {object} */ payload) => JSON.stringify({ schema: { type: "struct", doc: "x".repeat(5000) }, payload });
+  await cluster.run(["produce", "changes", "-k", envelope({ id: 7 }), envelope({ after: { name: "Ann" }, op: "c" })]);
+  const { page, errors } = await openPage(browser, cluster.url);
+  await page.goto("/topics/changes/messages");
+  await page.getByRole("cell", { name: '{"after":{"name":"Ann"},"op":"c"}', exact: true }).waitFor();
+
+  await page.locator(".row-link").click();
+  await page.getByRole("link", { name: "Records with this key" }).waitFor();
+  await checkForms(page, "messages-payload");
+  await page.getByRole("link", { name: "Records with this key" }).click();
+  await page.getByText(/^1 match in/).waitFor();
   assert.deepEqual(errors, []);
   await page.context().close();
 });

@@ -30,7 +30,7 @@ const ALLOWED: &[(&str, &[&str])] = &[
     ("client", &["types", "protocol", "env", "security"]),
     ("admin", &["types", "protocol", "security", "planner", "client", "mirror", "config-keys"]),
     ("registry-client", &["types", "env", "client", "admin", "schema", "registry"]),
-    ("records", &["types", "env", "client", "admin", "schema", "registry-client"]),
+    ("records", &["types", "env", "security", "client", "admin", "schema", "registry-client"]),
     (
         "connect",
         &[

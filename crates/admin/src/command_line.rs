@@ -12,7 +12,8 @@ pub fn command(words: &[&str]) -> String {
 }
 
 /// Quotes an argument for a POSIX shell, because names of groups and users can contain any character.
-fn quote(word: &str) -> String {
+#[must_use]
+pub fn quote(word: &str) -> String {
     let is_plain = |letter: char| letter.is_ascii_alphanumeric() || "_@%+=:,./-".contains(letter);
     match !word.is_empty() && word.chars().all(is_plain) {
         true => word.to_owned(),

@@ -16,7 +16,7 @@ use chronik_types::ErrorCode;
 
 use crate::{
     Result,
-    lookup::Lookup,
+    lookup::{Lookup, Unchecked},
     settings::{self, Target},
     undo,
 };
@@ -80,6 +80,49 @@ pub async fn create_topics(
         Ok(Some(shape).filter(|(partitions, replicas)| *partitions > 0 && *replicas > 0))
     };
     Ok(topics.iter().map(result).collect())
+}
+
+/// What the first write to a missing topic would do.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum AutomaticCreation {
+    /// It fails, because the brokers create no topics.
+    Disabled,
+    /// It creates the topic.
+    Possible {
+        /// The number of its partitions.
+        partitions: usize,
+    },
+}
+
+/// Checks the automatic creation of a topic without making it.
+///
+/// # Errors
+/// The controller would refuse the topic.
+pub async fn check_automatic_creation(
+    client: &Client,
+    name: &str,
+    unchecked: &mut Unchecked,
+) -> Result<AutomaticCreation> {
+    const IS_ENABLED: &str = "auto.create.topics.enable";
+
+    let of_broker = settings::of_any_broker(client, Some(&[IS_ENABLED])).await;
+    let of_broker = of_broker.or_note("whether the brokers create missing topics", unchecked);
+    let value = of_broker.as_deref().and_then(|all| settings::value(all, IS_ENABLED));
+    if value.is_some_and(|value| value.eq_ignore_ascii_case("false")) {
+        return Ok(AutomaticCreation::Disabled);
+    }
+
+    let topic = NewTopic { name: name.to_owned(), ..NewTopic::default() };
+    let checked = create_topics(client, &[topic], true).await?.pop().transpose();
+    let shape = checked.map_err(|rejection| rejection.about(format!("topic {name}")))?;
+
+    // The response lacks the number without the right to describe the settings of the topic.
+    let partitions = match shape.flatten() {
+        Some((partitions, _)) => Lookup::Known(usize::try_from(partitions).unwrap_or(1)),
+        None => Lookup::Unavailable("the cluster does not tell it, so 1 is assumed".to_owned()),
+    };
+    let partitions = partitions.or_note("the number of partitions", unchecked).unwrap_or(1);
+    Ok(AutomaticCreation::Possible { partitions })
 }
 
 /// Creates one topic.

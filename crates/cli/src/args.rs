@@ -98,7 +98,7 @@ pub enum Command {
     #[command(after_help = apply::HELP)]
     Apply(ApplyArgs),
     /// Write records to a topic
-    Produce(ProduceArgs),
+    Produce(Box<ProduceArgs>),
     /// Read records: the newest 10, then new ones
     Consume(ConsumeArgs),
     /// Show, check and register the schemas of records

@@ -57,6 +57,7 @@ Examples:
   chronik consume orders --from 1h                   the last hour, then new records
   chronik consume orders --filter '.value.amount > 900'
   chronik consume orders -f '%k %s\\n'                key and value
+  chronik consume counts --value-format long         the counts of Kafka Streams
   chronik consume orders --json --all > orders.jsonl
   chronik consume orders -f csv --all > orders.csv
   chronik consume orders -f parquet --all > orders.parquet
@@ -139,7 +140,7 @@ pub(crate) async fn run(context: &Context, args: &ConsumeArgs) -> Result<()> {
         _ => {}
     }
 
-    let selector = args.conditions.selector()?;
+    let selector = args.conditions.selector(args.decoding.formats().key)?;
     let printer = RecordPrinter::new(&output, args.topics.len() > 1, context.now())?;
     let decoding = Decoding::new(context, &args.decoding, &selector, Some(&printer)).await?;
     let client = context.client().await?;

@@ -2,6 +2,7 @@
 
 use std::{path::Path, thread};
 
+use chronik_env::stream::RedirectedFile;
 use chronik_records::load::{self, Entry, Layout, LoadError, Recipient, Source};
 use tokio::sync::mpsc;
 
@@ -25,6 +26,8 @@ pub struct Chunk {
     pub entries: Vec<Entry>,
     /// Sentences about the way in which the input is read.
     pub(crate) notes: Vec<String>,
+    /// Sentences about results that the user may not expect.
+    pub(crate) warnings: Vec<String>,
     /// The number of all entries, as soon as it is known.
     pub(crate) total: Option<u64>,
 }
@@ -40,7 +43,12 @@ pub(crate) fn entries(path: Option<&Path>, layout: Layout) -> mpsc::Receiver<Res
     let (sender, receiver) = mpsc::channel(CHUNKS_AHEAD);
     let path = path.map(Path::to_owned);
     thread::spawn(move || {
-        let source = path.as_deref().map_or(Source::StandardInput, Source::File);
+        let redirected = path.is_none().then(RedirectedFile::take).flatten();
+        let source = match (&path, &redirected) {
+            (Some(path), _) => Source::File(path),
+            (None, Some(file)) => Source::Redirected(file),
+            (None, None) => Source::StandardInput,
+        };
         let mut chunks = Chunks { sender, chunk: Chunk::default(), bytes: 0 };
         let result = load::read(source, &layout, &mut chunks);
 
@@ -52,7 +60,7 @@ pub(crate) fn entries(path: Option<&Path>, layout: Layout) -> mpsc::Receiver<Res
     receiver
 }
 
-fn failure_of(LoadError { message, help, is_missing }: LoadError) -> Failure {
+fn failure_of(LoadError { message, help, is_missing, .. }: LoadError) -> Failure {
     let exit = if is_missing { Exit::NotFound } else { Exit::Failed };
     Failure { exit, message: plain(&message), help: help.as_deref().map(plain) }
 }
@@ -82,6 +90,10 @@ impl Recipient for Chunks {
 
     fn note(&mut self, text: String) {
         self.chunk.notes.push(plain(&text));
+    }
+
+    fn warn(&mut self, text: String) {
+        self.chunk.warnings.push(text);
     }
 
     fn expect(&mut self, entries: u64) {

@@ -136,12 +136,17 @@ impl From<OutOfRange> for Failure {
 impl From<Error> for Failure {
     fn from(error: Error) -> Self {
         let is_partial = matches!(error, Error::EndedEarly { .. });
-        let Explanation { cause, message, help } = explain(error);
+        let failure = Self::from(explain(error));
+        if is_partial { Self { exit: Exit::Partial, ..failure } } else { failure }
+    }
+}
+
+impl From<Explanation> for Failure {
+    fn from(Explanation { cause, message, help }: Explanation) -> Self {
         let exit = match cause {
             Cause::Unreachable => Exit::Unreachable,
             Cause::WrongLogin | Cause::NotAuthorized => Exit::NotAuthorized,
             Cause::NotFound => Exit::NotFound,
-            Cause::Other if is_partial => Exit::Partial,
             Cause::Other => Exit::Failed,
         };
         Self { exit, message, help }

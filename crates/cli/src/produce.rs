@@ -1,5 +1,6 @@
 //! `chronik produce`: writes records from the command line, standard input or a file.
 
+mod deletions;
 mod encoding;
 mod input;
 mod layout;
@@ -9,6 +10,7 @@ mod targets;
 use std::path::PathBuf;
 
 use chronik_records::filter::Filter;
+use chronik_registry_client::Decoder;
 use clap::Args;
 
 use self::{
@@ -30,6 +32,7 @@ Examples:
   chronik produce orders --key-from .id < orders.jsonl
   chronik produce orders --file orders.csv --input csv --key-from .id --dry-run
   chronik produce orders --schema latest < orders.jsonl
+  chronik produce counts -k 42 7 --key-format long --value-format long
   chronik consume a --all --json | chronik produce b --json
   chronik consume dead-letters --all --json | chronik produce --json --to-header x-original-topic";
 
@@ -135,6 +138,11 @@ pub(crate) async fn run(context: &Context, args: &ProduceArgs) -> Result<()> {
             "--key-schema needs keys, from --key, -K, --key-from or --json",
         ));
     }
+    if args.encoding.formats().key.is_some() && !(has_keys || args.json || args.tombstone) {
+        return Err(Failure::usage(
+            "--key-format needs keys, from --key, -K, --key-from or --json",
+        ));
+    }
     args.layout.check()?;
 
     // A wrong schema creates no topic.
@@ -144,10 +152,12 @@ pub(crate) async fn run(context: &Context, args: &ProduceArgs) -> Result<()> {
         context.confirm_change("Write records.", args.yes)?;
     }
 
-    let mut production = Production::begin(context, args, form, encoding).await?;
+    let registry = context.optional_registry()?.map(|found| found.registry);
+    let decoder = registry.map(|registry| Decoder::new(registry, context.env.clock.clone()));
+    let mut production = Production::begin(context, args, form, encoding, decoder.as_ref()).await?;
     let result = match &args.value {
-        Some(value) => production.write(value.as_bytes(), None).await,
-        None if args.tombstone && args.key.is_some() => production.write(&[], None).await,
+        Some(value) => production.write(value.as_bytes(), None, None).await,
+        None if args.tombstone && args.key.is_some() => production.write(&[], None, None).await,
         None => production.write_input().await,
     };
     production.finish(result).await

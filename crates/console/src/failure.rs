@@ -45,6 +45,11 @@ pub(crate) struct Denial;
 pub(crate) type Result<T, E = ApiError> = std::result::Result<T, E>;
 
 impl ApiError {
+    /// What failed and why.
+    pub(crate) fn message(&self) -> &str {
+        &self.error
+    }
+
     /// An error with this status.
     #[must_use]
     pub fn new(status: StatusCode, error: impl Into<String>) -> Self {
@@ -96,7 +101,12 @@ impl ApiError {
 
 impl From<Error> for ApiError {
     fn from(error: Error) -> Self {
-        let Explanation { cause, message, help } = explain(error);
+        explain(error).into()
+    }
+}
+
+impl From<Explanation> for ApiError {
+    fn from(Explanation { cause, message, help }: Explanation) -> Self {
         let status = match cause {
             Cause::Unreachable => StatusCode::BAD_GATEWAY,
             Cause::WrongLogin => StatusCode::UNAUTHORIZED,

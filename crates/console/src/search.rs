@@ -16,6 +16,7 @@ use chronik_client::{
     partition_of_key,
 };
 use chronik_env::Clock;
+use chronik_records::{formats::Formats, keys::KeyQuery};
 use chronik_registry_client::{self as registry_client, Decoder};
 use chronik_types::Monotonic;
 use tokio::time::timeout;
@@ -23,8 +24,8 @@ use tokio::time::timeout;
 pub(crate) use self::cursor::{Cursor, Part};
 pub(crate) use self::filter_process::FilterProcess;
 pub use self::filter_process::run_filter_process;
-pub(crate) use self::matches::Match;
 use self::matches::Matches;
+pub(crate) use self::matches::{Match, payload_of};
 pub(crate) use self::text::Text;
 use crate::failure::{ApiError, Result};
 
@@ -50,10 +51,31 @@ const RECORD_BYTES: (i64, i64) = (1_000, 1 << 20);
 /// The records that a search returns.
 #[derive(Default)]
 pub(crate) struct Selector<'v> {
-    pub key: Option<Bytes>,
+    pub key: Option<KeyQuery>,
     pub text: Option<Text>,
     pub filter: Option<FilterProcess>,
+    pub reading: Reading<'v>,
+}
+
+/// The way in which keys and values become text.
+#[derive(Clone, Copy, Default)]
+pub(crate) struct Reading<'v> {
     pub decoder: Option<&'v Decoder>,
+    pub formats: Formats,
+}
+
+impl Reading<'_> {
+    /// The text of a key or value with a format, or else the JSON of one with a schema.
+    async fn text(self, consumed: &ConsumedRecord, part: registry_client::Part) -> Option<String> {
+        if let Some(format) = self.formats.of(part) {
+            return format.decode(part.of(&consumed.record)?).ok();
+        }
+
+        let decoded = self.decoder?.decode(consumed, part).await?;
+        // Lets the time limit of the search take effect.
+        tokio::task::consume_budget().await;
+        Some(decoded.ok()?.json)
+    }
 }
 
 /// The result of a step.
@@ -83,7 +105,7 @@ pub(crate) async fn search(
     let preferred = selector
         .key
         .as_ref()
-        .map(|key| partition_of_key(key, u32::try_from(partitions).unwrap_or(u32::MAX)));
+        .map(|key| partition_of_key(key.bytes(), u32::try_from(partitions).unwrap_or(u32::MAX)));
     let active = i64::try_from(cursor.parts.len().max(1)).unwrap_or(i64::MAX);
     let record_bytes = topic_bytes.map_or(RECORD_BYTES.0, |bytes| bytes / cursor.total.max(1));
     let affordable = FIRST_BYTES / active / record_bytes.clamp(1, RECORD_BYTES.1);
@@ -173,7 +195,7 @@ async fn read(
             Some(Fetched::Records { partition, records, .. }) => {
                 budget.bytes = budget.bytes.saturating_sub(memory_bytes(&records));
                 let selected = select(records, selector, budget).await?;
-                let kept = selected.iter().map(|found| found.consumed.memory_bytes());
+                let kept = selected.iter().map(Match::memory_bytes);
                 let left = bytes_left.checked_sub(kept.sum());
                 bytes_left = left.ok_or_else(|| exceeded("the matching records are too large"))?;
                 found.entry(partition.partition).or_default().extend(selected);
@@ -203,43 +225,28 @@ async fn select(
     let deadline = budget.deadline.after(STEP_TIMEOUT_MAX - STEP_TIMEOUT);
     let left = || deadline.since(budget.clock.monotonic());
     if let Some(key) = &selector.key {
-        let retained = timeout(left(), retain_key(&mut records, key, selector.decoder));
+        let retained = timeout(left(), retain_key(&mut records, key, selector.reading));
         retained.await.map_err(|_| exceeded("decoding the keys takes too long"))?;
     }
     if let Some(text) = &selector.text {
-        let retained = timeout(left(), text.retain(&mut records, selector.decoder));
+        let retained = timeout(left(), text.retain(&mut records, selector.reading));
         retained.await.map_err(|_| exceeded("decoding the records takes too long"))?;
     }
     if let Some(filter) = &mut selector.filter {
-        let retained = timeout(left(), filter.retain(&mut records, selector.decoder));
+        let retained = timeout(left(), filter.retain(&mut records, selector.reading));
         retained.await.map_err(|_| exceeded("the filter takes too long"))??;
     }
     Ok(records.into_iter().map(Match::from).collect())
 }
 
-/// Keeps the records with this key. A key with a schema also matches its JSON; a string needs no quotation marks.
-async fn retain_key(records: &mut Vec<ConsumedRecord>, key: &Bytes, decoder: Option<&Decoder>) {
-    let mut quoted = String::new();
-    chronik_schema::json::write_string(&mut quoted, &String::from_utf8_lossy(key));
+/// Keeps the records with this key.
+async fn retain_key(records: &mut Vec<ConsumedRecord>, key: &KeyQuery, reading: Reading<'_>) {
     for consumed in std::mem::take(records) {
-        let json = decoded(decoder, &consumed, registry_client::Part::Key).await;
-        let is_decoded_key = json.is_some_and(|json| json == quoted || key == json.as_bytes());
-        if is_decoded_key || consumed.record.key.as_ref() == Some(key) {
+        let json = reading.text(&consumed, registry_client::Part::Key).await;
+        if key.matches(consumed.record.key.as_deref(), json.as_ref().map(String::as_bytes)) {
             records.push(consumed);
         }
     }
-}
-
-/// The JSON of a key or value with a schema.
-async fn decoded(
-    decoder: Option<&Decoder>,
-    consumed: &ConsumedRecord,
-    part: registry_client::Part,
-) -> Option<String> {
-    let decoded = decoder?.decode(consumed, part).await?;
-    // Lets the time limit of the search take effect.
-    tokio::task::consume_budget().await;
-    Some(decoded.ok()?.json)
 }
 
 fn exceeded(text: &str) -> ApiError {

@@ -77,6 +77,7 @@ fn declarations() -> String {
         api::Done,
         chronik_admin::transactions::outcomes::TransactionOutcome,
         api::records::coding::Decoding,
+        api::records::coding::Formatted,
         api::subjects::SubjectRow,
         api::subjects::SubjectDetail,
         api::subjects::SchemaReference,

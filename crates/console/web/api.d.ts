@@ -571,6 +571,14 @@ export type Content = { text: string | null, base64: string | null,
  */
 msgpack: string | null, schema: Decoding | null, 
 /**
+ * With `key_format` or `value_format`, which replace the schema.
+ */
+formatted: Formatted | null, 
+/**
+ * JSON text, if the content is an envelope of Kafka Connect. It can be shortened if the content is.
+ */
+payload: string | null, 
+/**
  * The size of the whole content.
  */
 size: number, shortened: boolean, };
@@ -579,6 +587,10 @@ size: number, shortened: boolean, };
  * The position of a new record.
  */
 export type Produced = { partition: number, offset: number | null, 
+/**
+ * More than 1 for a key that needs several tombstones; the position is then that of the first.
+ */
+records: number, 
 /**
  * Whether the request was only checked.
  */
@@ -673,6 +685,11 @@ export type TransactionOutcome = "committed" | "aborted" | "pending" | "unknown"
  * A key or value that seems to have a schema ID: its JSON, or the reason why it is not decoded.
  */
 export type Decoding = { id: string, format: string | null, json: string | null, shortened: boolean, error: string | null, };
+
+/**
+ * A key or value in the format that the request names: its text, or the reason why it has none.
+ */
+export type Formatted = { format: string, text: string | null, error: string | null, };
 
 /**
  * A subject with its latest version. The other fields are null if all versions are soft-deleted.

@@ -12,6 +12,10 @@ use chronik_schema::json::{self, Comments, Json, Value};
 const FIELDS_MAX: usize = 1_000;
 /// The start of the names of the other columns, as in tables.
 const OWN_PREFIX: &str = "_kafka_";
+/// The columns that each file has, in this order. That of the topic can precede them.
+const FIRST_COLUMNS: [&str; 4] = ["partition", "offset", "timestamp", "key"];
+/// The column for values that are no objects.
+pub(crate) const VALUE_COLUMN: &str = "_kafka_value";
 /// The characters with which a formula can begin, also in their full-width forms.
 const FORMULA_STARTS: [char; 8] = ['=', '+', '-', '@', '＝', '＋', '－', '＠'];
 
@@ -46,7 +50,7 @@ impl CsvColumns {
             if self.positions.contains_key(&name) {
                 continue;
             }
-            if self.fields.len() == FIELDS_MAX || name.starts_with(OWN_PREFIX) {
+            if self.fields.len() == FIELDS_MAX || is_own_column(&name) {
                 self.has_value = true;
                 continue;
             }
@@ -60,9 +64,9 @@ impl CsvColumns {
     pub fn header(&self) -> String {
         let own = |name: &str| format!("{OWN_PREFIX}{name}");
         let mut cells = Vec::from_iter(self.has_topic.then(|| own("topic")));
-        cells.extend(["partition", "offset", "timestamp", "key"].map(own));
+        cells.extend(FIRST_COLUMNS.map(own));
         cells.extend(self.fields.iter().map(|name| text_cell(name)));
-        cells.extend(self.has_value.then(|| own("value")));
+        cells.extend(self.has_value.then(|| VALUE_COLUMN.to_owned()));
         cells.extend(self.has_headers.then(|| own("headers")));
         cells.join(",") + "\r\n"
     }
@@ -99,6 +103,18 @@ impl CsvColumns {
     }
 }
 
+/// Whether these are the cells of the header of an export.
+pub(crate) fn is_header(cells: &[String]) -> bool {
+    let own = cells.iter().map(|cell| cell.strip_prefix(OWN_PREFIX));
+    let own = own.skip_while(|name| *name == Some("topic"));
+    own.take(FIRST_COLUMNS.len()).eq(FIRST_COLUMNS.map(Some))
+}
+
+/// Whether a column has no field of the values.
+pub(crate) fn is_own_column(name: &str) -> bool {
+    name.starts_with(OWN_PREFIX)
+}
+
 fn fields_of(value: &[u8]) -> Option<Vec<(String, Json)>> {
     match json::parse(str::from_utf8(value).ok()?, Comments::Rejected).ok()?.value {
         Value::Object(fields) => Some(fields),
@@ -108,8 +124,9 @@ fn fields_of(value: &[u8]) -> Option<Vec<(String, Json)>> {
 
 fn text_of(bytes: Option<&[u8]>) -> String {
     let bytes = bytes.unwrap_or_default();
-    str::from_utf8(bytes)
-        .map_or_else(|_| format!("base64:{}", STANDARD.encode(bytes)), str::to_owned)
+    // The numbers of Kafka's serializers are often valid UTF-8, but no reader of CSV accepts their NUL bytes.
+    let text = str::from_utf8(bytes).ok().filter(|text| !text.contains('\0'));
+    text.map_or_else(|| format!("base64:{}", STANDARD.encode(bytes)), str::to_owned)
 }
 
 fn json_cell(field: &Json) -> String {
@@ -121,21 +138,40 @@ fn json_cell(field: &Json) -> String {
     }
 }
 
-/// A cell with an apostrophe before each possible formula.
+/// The positions at which a spreadsheet could begin a formula, or apostrophes before one.
 ///
 /// A spreadsheet that expects semicolons ignores the quotes of a cell after a comma. So a cell can also begin inside the text.
-fn text_cell(text: &str) -> String {
-    let mut safe = String::with_capacity(text.len());
+fn formula_positions(text: &str) -> impl Iterator<Item = usize> {
     let mut can_begin_cell = true;
-    for character in text.chars() {
-        if can_begin_cell && FORMULA_STARTS.contains(&character) {
-            safe.push('\'');
-        }
-        safe.push(character);
+    text.char_indices().filter_map(move |(position, character)| {
+        let rest = text.get(position..).filter(|_| can_begin_cell).unwrap_or_default();
+        let is_formula = rest.trim_start_matches('\'').starts_with(FORMULA_STARTS);
 
         let is_skipped = character.is_whitespace() || character.is_control() || character == '"';
         can_begin_cell =
             matches!(character, ';' | '\t' | '\r' | '\n') || can_begin_cell && is_skipped;
+        is_formula.then_some(position)
+    })
+}
+
+/// The text from which [`text_cell`] has made this content of a cell.
+pub(crate) fn original_text(cell: &str) -> String {
+    let mut added = formula_positions(cell).peekable();
+    let kept = cell
+        .char_indices()
+        .filter(|(position, character)| added.next_if_eq(position).is_none() || *character != '\'');
+    kept.map(|(_, character)| character).collect()
+}
+
+/// A cell with an apostrophe before each possible formula. Text that has one there gets another, so that a load can remove it.
+fn text_cell(text: &str) -> String {
+    let mut formulas = formula_positions(text).peekable();
+    let mut safe = String::with_capacity(text.len());
+    for (position, character) in text.char_indices() {
+        if formulas.next_if_eq(&position).is_some() {
+            safe.push('\'');
+        }
+        safe.push(character);
     }
 
     match safe.contains([',', ';', '"', '\t', '\r', '\n']) {
@@ -159,8 +195,12 @@ mod tests {
             ("x;=1+1", "\"x;'=1+1\""),
             ("x\n\"+1", "\"x\n\"\"'+1\""),
             ("＝1", "'＝1"),
+            ("'=1", "''=1"),
+            ("'a", "'a"),
         ] {
             assert_eq!(text_cell(text), cell);
+            let content = cell.trim_matches('"').replace("\"\"", "\"");
+            assert_eq!(original_text(&content), text);
         }
     }
 

@@ -3,6 +3,7 @@
 //! **Invariants**
 //! - The memory does not grow with the file.
 //! - CSV and JSON that can be read twice are checked first, so that a fault in the last line leaves no half-loaded topic.
+//!   For CSV, that includes the schema of the values.
 
 mod csv;
 mod json;
@@ -14,10 +15,10 @@ use std::{
     path::Path,
 };
 
-use chronik_env::stream;
+use chronik_env::stream::{self, RedirectedFile};
 use encoding_rs_io::DecodeReaderBytesBuilder;
 
-pub use self::csv::{CsvOptions, DecimalMark, SchemaFields};
+pub use self::csv::{CsvOptions, DecimalMark, TimeFormat};
 
 /// Limit of one row of CSV or one JSON value. A missing quote or bracket would otherwise take the whole file.
 const ENTRY_BYTES_MAX: usize = 128 << 20;
@@ -30,8 +31,10 @@ const LINES_HELP: &str =
 /// The place of the bytes.
 #[derive(Clone, Copy, Debug)]
 pub enum Source<'s> {
-    /// Standard input.
+    /// Standard input, which is read once.
     StandardInput,
+    /// The file behind standard input.
+    Redirected(&'s RedirectedFile),
     /// A file or a named pipe.
     File(&'s Path),
     /// Memory.
@@ -42,6 +45,7 @@ impl<'s> Source<'s> {
     fn open(self) -> Result<Box<dyn Read + 's>, LoadError> {
         match self {
             Self::StandardInput => Ok(Box::new(io::stdin())),
+            Self::Redirected(file) => Ok(Box::new(file.reader())),
             Self::Bytes(bytes) => Ok(Box::new(bytes)),
             Self::File(path) => stream::open(path).map_err(|error| LoadError {
                 is_missing: true,
@@ -54,7 +58,7 @@ impl<'s> Source<'s> {
         match self {
             Self::StandardInput => false,
             Self::File(path) => !stream::is_stream(path),
-            Self::Bytes(_) => true,
+            Self::Redirected(_) | Self::Bytes(_) => true,
         }
     }
 }
@@ -69,7 +73,7 @@ pub enum Layout {
     /// Lines with all their bytes.
     RawLines,
     /// A row of CSV becomes a JSON object.
-    Csv(CsvOptions),
+    Csv(Box<CsvOptions>),
     /// The elements of one array, or several values in a row.
     Json,
     /// One JSON value in each line.
@@ -85,6 +89,14 @@ pub struct Entry {
     pub line: u64,
     /// Its bytes.
     pub bytes: Vec<u8>,
+    /// The JSON of a row together with its skipped columns, if it has any. Such a column often has the key.
+    pub whole_row: Option<Vec<u8>>,
+}
+
+impl Entry {
+    fn new(line: u64, bytes: Vec<u8>) -> Self {
+        Self { line, bytes, whole_row: None }
+    }
 }
 
 /// The receiver of the entries of a file.
@@ -94,6 +106,11 @@ pub trait Recipient {
 
     /// Takes a sentence about the way in which the file is read.
     fn note(&mut self, text: String);
+
+    /// Takes a sentence about a result that the user may not expect.
+    fn warn(&mut self, text: String) {
+        self.note(text);
+    }
 
     /// Takes the number of entries, if that is known before the first.
     fn expect(&mut self, _entries: u64) {}
@@ -121,11 +138,13 @@ pub struct LoadError {
     pub help: Option<String>,
     /// Whether the file cannot be opened.
     pub is_missing: bool,
+    /// Whether the quotes of CSV do not enclose a cell.
+    is_about_quote: bool,
 }
 
 impl LoadError {
     fn new(message: impl Into<String>) -> Self {
-        Self { message: message.into(), help: None, is_missing: false }
+        Self { message: message.into(), help: None, is_missing: false, is_about_quote: false }
     }
 
     fn at(line: u64, cause: impl fmt::Display) -> Self {
@@ -214,7 +233,7 @@ fn read_whole(source: Source<'_>, recipient: &mut dyn Recipient) -> Result<(), L
     if bytes.len() as u64 > WHOLE_BYTES_MAX {
         return Err(LoadError::new("the input is larger than 1 GiB, the limit of one record"));
     }
-    recipient.take(Entry { line: 1, bytes }, true);
+    recipient.take(Entry::new(1, bytes), true);
     Ok(())
 }
 

@@ -1,18 +1,11 @@
 //! The partition of a key. Clients differ in their hash, and a record in another partition replaces or deletes nothing.
 
-use std::{fmt, time::Duration};
+use std::fmt;
 
-use chronik_admin::{Result, extent, lookup::Lookup};
-use chronik_client::{
-    Client, Fetched, Isolation, PartitionName, Range, ReadOptions, Reader, partition_of_key,
-};
+use chronik_admin::lookup::Lookup;
+use chronik_client::{Client, ConsumedRecord, PartitionName, partition_of_key};
 
-/// The partitions that a sample covers.
-const SAMPLED_PARTITIONS: usize = 32;
-/// The offsets that it covers at each end of a partition.
-const SAMPLED_OFFSETS: i64 = 100;
-const SAMPLE_FETCH_BYTES: i32 = 64 << 10;
-const SAMPLE_TIMEOUT: Duration = Duration::from_secs(5);
+use crate::sample::Sample;
 
 /// A hash function from which producers derive the partition of a key.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
@@ -99,52 +92,26 @@ pub async fn detect(client: &Client, partitions: &[PartitionName]) -> Detection 
     if partitions.len() <= 1 {
         return Detection::NoKeys;
     }
-    let Ok(result) = tokio::time::timeout(SAMPLE_TIMEOUT, compare(client, partitions)).await else {
-        return Detection::Unknown("its records were not read in time".to_owned());
-    };
-    match Lookup::from(result) {
-        Lookup::Known(detection) => detection,
-        Lookup::NotPermitted(cause) | Lookup::Unavailable(cause) => Detection::Unknown(cause),
-    }
-}
 
-async fn compare(client: &Client, partitions: &[PartitionName]) -> Result<Detection> {
-    let extents = extent::read(client, partitions, Isolation::ReadUncommitted).await?;
-    let mut oldest = Vec::new();
-    let mut newest = Vec::new();
-    let filled = extents.iter().filter(|(_, extent)| extent.records() > 0);
-    for (partition, extent) in filled.take(SAMPLED_PARTITIONS) {
-        let (Some(start), Some(end)) = (extent.start, extent.end) else { continue };
-        let range = |from, end| Range { partition: partition.clone(), from, end: Some(end) };
-        let middle = end.min(start.saturating_add(SAMPLED_OFFSETS));
-        oldest.push(range(start, middle));
-        newest.push(range(middle.max(end - SAMPLED_OFFSETS), end));
-    }
-
-    let options = ReadOptions { partition_bytes: SAMPLE_FETCH_BYTES, ..ReadOptions::default() };
     let mut fitting = Vec::from(KeyHash::ALL);
     let mut has_keys = false;
-    for ranges in [oldest, newest] {
-        let mut reader = Reader::new(client, ranges, options);
-        while let Some(fetched) = reader.next().await? {
-            let Fetched::Records { partition, records, .. } = fetched else { continue };
-            // A tombstone can be an earlier attempt with the wrong hash. librdkafka spreads empty keys.
-            let with_values = records.iter().filter(|one| one.record.value.is_some());
-            let keys = with_values.filter_map(|one| one.record.key.as_ref());
-            for key in keys.filter(|key| !key.is_empty()) {
-                has_keys = true;
-                fitting.retain(|hash| hash.partition(key, partitions.len()) == partition.partition);
-            }
-        }
-    }
+    let compare = |consumed: &ConsumedRecord| {
+        // librdkafka spreads empty keys.
+        let Some(key) = consumed.record.key.as_ref().filter(|key| !key.is_empty()) else { return };
+        has_keys = true;
+        fitting
+            .retain(|hash| hash.partition(key, partitions.len()) == consumed.partition.partition);
+    };
+    let read = Sample::BOTH_ENDS.read(client, partitions, compare).await;
 
     let no_hash =
         "its keys are not where one known partitioner puts them, as after partitions were added";
-    Ok(match fitting.first() {
+    match (read, fitting.first()) {
+        (Lookup::NotPermitted(cause) | Lookup::Unavailable(cause), _) => Detection::Unknown(cause),
         _ if !has_keys => Detection::NoKeys,
-        Some(hash) => Detection::Found(*hash),
-        None => Detection::Unknown(no_hash.to_owned()),
-    })
+        (_, Some(hash)) => Detection::Found(*hash),
+        (_, None) => Detection::Unknown(no_hash.to_owned()),
+    }
 }
 
 #[cfg(test)]

@@ -4,7 +4,7 @@ use chronik_admin::units::plural;
 use chronik_client::ConsumedRecord;
 use regex::bytes::Regex;
 
-use crate::filter::Filter;
+use crate::{filter::Filter, keys::KeyQuery};
 
 /// Limit of the error of a filter, which can repeat a whole value.
 const REASON_CHARS_MAX: usize = 200;
@@ -13,7 +13,7 @@ const REASON_CHARS_MAX: usize = 200;
 #[derive(Debug, Default)]
 pub struct Selector {
     /// The key.
-    pub key: Option<String>,
+    pub key: Option<KeyQuery>,
     /// A pattern in the value.
     pub grep: Option<Regex>,
     /// A jq program.
@@ -23,13 +23,10 @@ pub struct Selector {
 }
 
 impl Selector {
-    /// Whether the key is the requested one: its bytes, its JSON text, or the string in that text.
+    /// Whether the key is the requested one. `json` is what its schema gives.
     #[must_use]
-    pub fn selects_key(&self, stored: Option<&[u8]>, decoded: Option<&[u8]>) -> bool {
-        self.key.as_ref().is_none_or(|key| {
-            let string = decoded.and_then(|json| serde_json::from_slice::<String>(json).ok());
-            [stored, decoded].contains(&Some(key.as_bytes())) || string.as_ref() == Some(key)
-        })
+    pub fn selects_key(&self, stored: Option<&[u8]>, json: Option<&[u8]>) -> bool {
+        self.key.as_ref().is_none_or(|key| key.matches(stored, json))
     }
 
     /// Whether the other conditions select a record, which is decoded.

@@ -2,9 +2,10 @@
 
 use std::{collections::BTreeMap, time::Duration};
 
-use chronik_admin::{Result, units::plural};
+use chronik_admin::{Result, extent, units::plural};
 use chronik_client::{
-    Acknowledgement, ConsumedRecord, Error, PartitionName, Partitioner, Producer, Record, Rejection,
+    Acknowledgement, ConsumedRecord, Error, PartitionName, Partitioner, Producer, Record,
+    Rejection, Topic,
 };
 use chronik_env::Env;
 use chronik_types::{ErrorCode, Monotonic};
@@ -13,6 +14,47 @@ use super::placement::KeyHash;
 
 /// After a pause of the input, at most the records of this time are sent at once. Timers are too coarse for less.
 const BURST_MAX: Duration = Duration::from_millis(50);
+
+/// The partitions of a topic that exists, or that a dry run would create.
+#[derive(Clone, Debug)]
+pub struct TopicPartitions {
+    name: String,
+    all: Vec<PartitionName>,
+    exists: bool,
+}
+
+impl TopicPartitions {
+    /// Those of an existing topic.
+    #[must_use]
+    pub fn of(topic: &Topic) -> Self {
+        Self { name: topic.name.to_string(), all: extent::partitions(topic), exists: true }
+    }
+
+    /// Those that a topic would get.
+    #[must_use]
+    pub fn planned(name: &str, count: usize) -> Self {
+        let all = (0..).take(count).map(|index| PartitionName::new(name, index)).collect();
+        Self { name: name.to_owned(), all, exists: false }
+    }
+
+    /// The name of the topic.
+    #[must_use]
+    pub fn topic(&self) -> &str {
+        &self.name
+    }
+
+    /// All partitions, in order.
+    #[must_use]
+    pub fn all(&self) -> &[PartitionName] {
+        &self.all
+    }
+
+    /// The partitions that can have records.
+    #[must_use]
+    pub fn readable(&self) -> &[PartitionName] {
+        if self.exists { &self.all } else { &[] }
+    }
+}
 
 /// A topic that gets records.
 #[derive(Debug)]

@@ -159,6 +159,12 @@ impl Decoder {
         Self { registry, clock, cache: Mutex::default() }
     }
 
+    /// The client of its registry.
+    #[must_use]
+    pub fn registry(&self) -> &Registry {
+        &self.registry
+    }
+
     /// Decodes a key or value. `None` if it is null or has no schema ID.
     pub async fn decode(
         &self,

@@ -1,6 +1,6 @@
 //! Encoding of keys and values with a schema.
 
-use chronik_schema::{Error, Schema, framing::SchemaId, json};
+use chronik_schema::{Error, Schema, fields::Field, framing::SchemaId, json};
 
 /// Converts JSON to the bytes that Confluent's serializers write.
 #[derive(Clone, Debug)]
@@ -19,16 +19,10 @@ impl Encoder {
         Ok(Self { schema, message: message.unwrap_or_default() })
     }
 
-    /// Its schema.
+    /// The fields of its values.
     #[must_use]
-    pub fn schema(&self) -> &Schema {
-        &self.schema
-    }
-
-    /// The indexes of its Protobuf message.
-    #[must_use]
-    pub fn message(&self) -> &[usize] {
-        &self.message
+    pub fn fields(&self) -> Vec<Field> {
+        self.schema.fields(&self.message)
     }
 
     /// The ID and the payload. A string, as keys often are, needs no quotation marks.

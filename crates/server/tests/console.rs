@@ -231,7 +231,7 @@ fn contents_of_records_are_exact() {
     );
     let row = |index: usize| found["rows"][index].clone();
     assert_eq!(row(6)["value"], Value::Null);
-    let content = |text: &str| json!({"text": text, "base64": null, "msgpack": null, "schema": null, "size": text.len(), "shortened": false});
+    let content = |text: &str| json!({"text": text, "base64": null, "msgpack": null, "schema": null, "formatted": null, "payload": null, "size": text.len(), "shortened": false});
     assert_eq!(row(0)["value"], content(r#"{"id": 9007199254740993, "n": 1}"#));
     assert_eq!(row(0)["key"], Value::Null);
     assert_eq!(row(1)["value"], content("<script>alert(1)</script>\r\n\0"));

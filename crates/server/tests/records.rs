@@ -2,6 +2,7 @@
 
 mod copy;
 mod files;
+pub mod keys;
 mod safeguards;
 
 use std::time::Duration;

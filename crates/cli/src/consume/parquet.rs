@@ -4,7 +4,7 @@ use std::{collections::BTreeMap, io, sync::Arc};
 
 use chronik_admin::explanation::Cause;
 use chronik_client::{ConsumedRecord, Range};
-use chronik_records::merge::Merge;
+use chronik_records::{formats::Formats, merge::Merge};
 use chronik_registry_client::{self as registry_client, Version};
 use chronik_schema::{Schema, framing::Framed};
 use chronik_table::{Columns, Decoder, Export, Part, Record, RowSettings, Schemas};
@@ -26,6 +26,8 @@ pub(super) fn check(context: &Context, args: &ConsumeArgs) -> Result<()> {
         "takes one topic"
     } else if args.decoding.is_requested() || args.number.is_some() {
         "cannot be combined with --decode, --schema or --number"
+    } else if args.decoding.formats() != Formats::default() {
+        "cannot be combined with --key-format or --value-format; `-f csv` can"
     } else if context.output.is_terminal() {
         "writes a binary file; add `> FILE.parquet`"
     } else {

@@ -63,7 +63,7 @@ impl Sink {
         self.note(fault, before_note)?;
 
         let transaction = self.transactions.mark_of(record).await?;
-        let shown = if self.selection.decoding.is_shown { decoded } else { Cow::Borrowed(record) };
+        let shown = self.selection.decoding.shown(record, decoded);
         Ok(Some((shown, Remarks { transaction, ..Remarks::default() })))
     }
 

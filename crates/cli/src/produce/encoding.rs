@@ -5,7 +5,10 @@
 use std::path::PathBuf;
 
 use chronik_client::Record;
-use chronik_records::load::SchemaFields;
+use chronik_records::{
+    formats::{Format, Formats},
+    tombstones::KeyEncoding,
+};
 use chronik_registry_client::{Encoder, Part, Registry, Version};
 use chronik_schema::framing::SchemaId;
 use clap::Args;
@@ -16,6 +19,7 @@ use crate::{
     exit::Exit,
     failure::{Failure, Result},
     output::plain,
+    records::decode::format_parser,
     schema::{
         self,
         file::{FileOptions, SchemaFile},
@@ -23,9 +27,9 @@ use crate::{
     },
 };
 
-/// The options of `produce` for schemas.
+/// The options of `produce` for schemas and formats.
 #[derive(Args, Debug)]
-#[command(next_help_heading = "Schemas")]
+#[command(next_help_heading = "Schemas and formats")]
 pub(super) struct EncodingArgs {
     /// Encode each value, which is JSON, with the latest version of its subject, an ID or a registered file
     #[arg(long, alias = "value-schema", value_name = "latest|ID|FILE", value_parser = parse_choice)]
@@ -49,6 +53,13 @@ pub(super) struct EncodingArgs {
     /// The Protobuf message of the keys
     #[arg(long, value_name = "NAME", requires = "key_schema")]
     key_message: Option<String>,
+    /// Write each value in this format of Kafka's serializers
+    #[arg(long, value_name = "FORMAT", value_parser = format_parser())]
+    #[arg(conflicts_with_all = ["schema", "tombstone"])]
+    value_format: Option<Format>,
+    /// Write each key in this format of Kafka's serializers
+    #[arg(long, value_name = "FORMAT", value_parser = format_parser(), conflicts_with = "key_schema")]
+    key_format: Option<Format>,
     /// Register a schema file that its subject does not have
     #[arg(long)]
     register: bool,
@@ -79,6 +90,25 @@ impl EncodingArgs {
 
     pub fn has_values(&self) -> bool {
         self.schema.is_some()
+    }
+
+    pub fn formats(&self) -> Formats {
+        Formats { key: self.key_format, value: self.value_format }
+    }
+
+    /// Whether the user has said how to encode a part.
+    pub fn is_named(&self, part: Part) -> bool {
+        let has_schema = if part == Part::Key { self.has_keys() } else { self.has_values() };
+        has_schema || self.formats().of(part).is_some()
+    }
+
+    pub fn key_encoding(&self) -> KeyEncoding {
+        match (&self.key_schema, self.key_format) {
+            (Some(Choice::Latest), _) => KeyEncoding::LatestSchema,
+            (Some(_), _) => KeyEncoding::CertainSchema,
+            (None, Some(_)) => KeyEncoding::Format,
+            (None, None) => KeyEncoding::Unnamed,
+        }
     }
 }
 
@@ -180,10 +210,10 @@ impl<'a> Encoding<'a> {
         Ok(PartEncoding { part, encoder, id: id.unwrap_or_default(), unregistered })
     }
 
-    /// The fields of the values; none without their schema.
-    pub fn value_fields(&self) -> SchemaFields {
+    /// The schema of the values, if they have one.
+    pub fn of_values(&self) -> Option<Encoder> {
         let of_values = self.parts.iter().find(|encoding| encoding.part == Part::Value);
-        of_values.map(|encoding| SchemaFields::of(&encoding.encoder)).unwrap_or_default()
+        of_values.map(|encoding| encoding.encoder.clone())
     }
 
     /// Encodes a record from this line of the input. Null remains null.

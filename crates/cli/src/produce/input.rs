@@ -20,10 +20,17 @@ pub(super) struct Form {
 }
 
 impl Form {
-    /// Converts a line.
-    pub fn parse(&self, line: &[u8], now: Timestamp) -> Result<Item, String> {
-        let mut item =
-            if self.is_json { self.parse_json(line, now)? } else { self.parse_text(line, now)? };
+    /// Converts a line. `whole_row` also has the skipped columns of CSV.
+    pub fn parse(
+        &self,
+        line: &[u8],
+        whole_row: Option<&[u8]>,
+        now: Timestamp,
+    ) -> Result<Item, String> {
+        let mut item = match self.is_json {
+            true => self.parse_json(line, now)?,
+            false => self.parse_text(line, whole_row, now)?,
+        };
         if let Some(key) = &self.key {
             item.record.key = Some(Bytes::copy_from_slice(key.as_bytes()));
         }
@@ -43,7 +50,12 @@ impl Form {
         Ok(item)
     }
 
-    fn parse_text(&self, line: &[u8], now: Timestamp) -> Result<Item, String> {
+    fn parse_text(
+        &self,
+        line: &[u8],
+        whole_row: Option<&[u8]>,
+        now: Timestamp,
+    ) -> Result<Item, String> {
         let (mut key, mut value) = (None, line);
         if let Some(separator) = &self.separator {
             let separator = separator.as_bytes();
@@ -56,8 +68,9 @@ impl Form {
             value = after.get(separator.len()..).unwrap_or_default();
         }
         if let Some(filter) = &self.key_from {
-            let extracted =
-                filter.extract(line).map_err(|reason| format!("--key-from: {reason}"))?;
+            let extracted = filter
+                .extract(whole_row.unwrap_or(line))
+                .map_err(|reason| format!("--key-from: {reason}"))?;
             if extracted.is_none() && self.is_tombstone {
                 return Err("--key-from finds no key for the tombstone".to_owned());
             }
@@ -90,7 +103,7 @@ mod tests {
     }
 
     fn parsed(form: &Form, line: &str) -> (Option<String>, Option<String>) {
-        let record = form.parse(line.as_bytes(), Timestamp(0)).unwrap().record;
+        let record = form.parse(line.as_bytes(), None, Timestamp(0)).unwrap().record;
         let text =
             |bytes: Option<Bytes>| bytes.map(|bytes| String::from_utf8(bytes.to_vec()).unwrap());
         (text(record.key), text(record.value))
@@ -104,7 +117,7 @@ mod tests {
     fn keys_come_from_the_line() {
         let form_with = Form { separator: some("=>"), ..form() };
         assert_eq!(parsed(&form_with, "a=>b=>c"), (some("a"), some("b=>c")));
-        assert!(form_with.parse(b"abc", Timestamp(0)).unwrap_err().contains("`=>`"));
+        assert!(form_with.parse(b"abc", None, Timestamp(0)).unwrap_err().contains("`=>`"));
         let form_with = Form { key_from: Some(Filter::compile(".id").unwrap()), ..form() };
         assert_eq!(parsed(&form_with, r#"{"id":7}"#), (some("7"), some(r#"{"id":7}"#)));
         let form_with = Form { is_tombstone: true, ..form() };
@@ -115,7 +128,7 @@ mod tests {
     fn a_header_can_name_the_topic() {
         let form = Form { is_json: true, to_header: some("origin"), ..form() };
         let line = br#"{"topic":"dead","value":"v","headers":[{"key":"origin","value":"orders"}]}"#;
-        assert_eq!(form.parse(line, Timestamp(0)).unwrap().topic, some("orders"));
-        assert!(form.parse(br#"{"value":"v"}"#, Timestamp(0)).is_err());
+        assert_eq!(form.parse(line, None, Timestamp(0)).unwrap().topic, some("orders"));
+        assert!(form.parse(br#"{"value":"v"}"#, None, Timestamp(0)).is_err());
     }
 }

@@ -2,7 +2,8 @@
 
 use std::{io::IsTerminal as _, path::Path};
 
-use chronik_records::load::{CsvOptions, DecimalMark, Layout, SchemaFields};
+use chronik_records::load::{CsvOptions, DecimalMark, Layout, TimeFormat};
+use chronik_registry_client::Encoder;
 use clap::{Args, ValueEnum};
 
 use super::ProduceArgs;
@@ -33,6 +34,19 @@ pub(super) struct LayoutArgs {
     /// A column of CSV that is text, also if it has only digits; can be repeated
     #[arg(long = "text", value_name = "COLUMN")]
     text_columns: Vec<String>,
+    /// A column of CSV that the values do not get; `--key-from` still has it; can be repeated
+    #[arg(long = "skip", value_name = "COLUMN")]
+    skipped_columns: Vec<String>,
+    /// Read the quotes of CSV as ordinary characters [default: detected for tabs]
+    #[arg(long)]
+    no_quoting: bool,
+    /// What the numbers in a column of dates or timestamps are: excel, yyyymmdd, unix-days, unix-seconds, unix-millis, unix-micros or unix-nanos; can be repeated
+    #[arg(long = "time-format", value_name = "COLUMN=FORMAT", requires = "schema")]
+    #[arg(value_parser = TimeFormat::of_column)]
+    time_formats: Vec<(String, TimeFormat)>,
+    /// The zone of the times in CSV that have none, such as UTC, +01:00 or Europe/Berlin
+    #[arg(long, value_name = "ZONE", requires = "schema", allow_hyphen_values = true)]
+    time_zone: Option<String>,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, ValueEnum)]
@@ -76,10 +90,15 @@ impl LayoutArgs {
             || self.character_encoding.is_some()
             || self.header_line.is_some()
             || self.decimal_mark.is_some()
-            || !self.text_columns.is_empty();
+            || !self.text_columns.is_empty()
+            || !self.skipped_columns.is_empty()
+            || self.no_quoting
+            || !self.time_formats.is_empty()
+            || self.time_zone.is_some();
         if has_csv_options && self.input != Some(Input::Csv) {
             return Err(Failure::usage(
-                "--delimiter, --encoding, --header-line, --decimal-mark and --text need `--input csv`",
+                "--delimiter, --encoding, --header-line, --decimal-mark, --text, --skip, --no-quoting, --time-format \
+                 and --time-zone need `--input csv`",
             ));
         }
         Ok(())
@@ -90,7 +109,7 @@ impl LayoutArgs {
         self.input.is_some()
     }
 
-    fn csv_options(&self, fields: SchemaFields) -> CsvOptions {
+    fn csv_options(&self, schema: Option<Encoder>) -> CsvOptions {
         let decimal_mark = self.decimal_mark.map(|mark| match mark {
             Mark::Point => DecimalMark::Point,
             Mark::Comma => DecimalMark::Comma,
@@ -101,16 +120,20 @@ impl LayoutArgs {
             header_line: self.header_line,
             decimal_mark,
             text_columns: self.text_columns.clone(),
-            fields,
+            skipped_columns: self.skipped_columns.clone(),
+            has_no_quoting: self.no_quoting,
+            time_formats: self.time_formats.clone(),
+            time_zone: self.time_zone.clone(),
+            schema,
         }
     }
 }
 
-/// The layout of the input, with a hint if the user has probably meant another one. `fields` are those of the schema.
+/// The layout of the input, with a hint if the user has probably meant another one. `schema` is that of the values.
 pub(super) fn choose(
     args: &ProduceArgs,
     file: Option<&Path>,
-    fields: SchemaFields,
+    schema: Option<Encoder>,
     output: &Output,
 ) -> Result<Layout> {
     let is_typed = file.is_none() && std::io::stdin().is_terminal();
@@ -139,7 +162,7 @@ pub(super) fn choose(
             "--raw, -K and --tombstone without --key-from read lines, so they cannot be combined with this --input",
         )
         .help("`--key-from .FIELD` takes the key from a column or a field.")),
-        Some(Input::Csv) => Ok(Layout::Csv(args.layout.csv_options(fields))),
+        Some(Input::Csv) => Ok(Layout::Csv(Box::new(args.layout.csv_options(schema)))),
         Some(Input::Json) => Ok(Layout::Json),
         Some(Input::Jsonl) => Ok(Layout::JsonLines),
         Some(Input::Whole) => Ok(Layout::Whole),

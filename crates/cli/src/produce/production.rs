@@ -2,16 +2,28 @@
 
 use chronik_admin::transactions::outcomes::TransactionOutcome;
 use chronik_client::{ProducerOptions, Record};
-use chronik_records::{copy::original_of_empty_letter, load::Entry, write::Writer};
+use chronik_env::stream::RedirectedFile;
+use chronik_records::{
+    copy::original_of_empty_letter, load::Entry, tombstones::Deletion, write::Writer,
+};
+use chronik_registry_client::{Decoder, Part};
+use tokio::sync::mpsc;
 
-use super::{ProduceArgs, encoding::Encoding, input::Form, layout, targets::Targets};
+use super::{
+    ProduceArgs,
+    deletions::{self, Deletions},
+    encoding::Encoding,
+    input::Form,
+    layout,
+    targets::Targets,
+};
 use crate::{
     context::Context,
-    entries::entries,
+    entries::{Chunk, entries},
     exit::Exit,
     failure::{Failure, Result},
     files,
-    output::warn,
+    output::{plain, warn},
     progress::ProgressLine,
     records::{
         highlight::printable,
@@ -35,8 +47,12 @@ pub(super) struct Production<'a> {
     form: Form,
     encoding: Option<Encoding<'a>>,
     targets: Targets<'a>,
+    /// With `--tombstone`, from the first key on.
+    deletions: Option<Deletions<'a>>,
     writer: Writer,
     left_out: LeftOut,
+    /// The records that a dry run has shown.
+    previewed: usize,
     has_lacked_key: bool,
 }
 
@@ -56,24 +72,37 @@ impl<'a> Production<'a> {
         args: &'a ProduceArgs,
         form: Form,
         encoding: Option<Encoding<'a>>,
+        decoder: Option<&'a Decoder>,
     ) -> Result<Self> {
         let client = context.client().await?;
         let writer =
             args.sending.writer(context, &client, ProducerOptions::default(), args.dry_run).await?;
-        let targets = Targets::new(context, client, args);
+        let targets = Targets::new(context, client, args, decoder);
         let left_out = LeftOut::default();
-        Ok(Self { context, args, form, encoding, targets, writer, left_out, has_lacked_key: false })
+        Ok(Self {
+            context,
+            args,
+            form,
+            encoding,
+            targets,
+            deletions: None,
+            writer,
+            left_out,
+            previewed: 0,
+            has_lacked_key: false,
+        })
     }
 
     /// Writes the records of standard input or the file.
     pub async fn write_input(&mut self) -> Result<()> {
         let Self { context, args, .. } = *self;
         let file = args.file.as_deref().and_then(files::unless_standard_input);
-        let fields = self.encoding.as_ref().map(Encoding::value_fields).unwrap_or_default();
-        let layout = layout::choose(args, file, fields, &context.output)?;
+        let schema = self.encoding.as_ref().and_then(Encoding::of_values);
+        let layout = layout::choose(args, file, schema, &context.output)?;
 
         // A pipe can be silent for long, so its missing topic is reported at once. A bad file creates no topic.
-        if let Some(topic) = args.topic.as_ref().filter(|_| file.is_none()) {
+        let is_pipe = file.is_none() && !RedirectedFile::exists();
+        if let Some(topic) = args.topic.as_ref().filter(|_| is_pipe) {
             self.targets.open(topic).await?;
         }
 
@@ -81,20 +110,19 @@ impl<'a> Production<'a> {
         let mut progress =
             self.is_loading().then(|| ProgressLine::without_total(context, "Loading", "records"));
         let mut total = u64::MAX;
-        while let Some(chunk) = self.writer.send_during(input.recv()).await {
-            let chunk = chunk?;
+        while let Some(chunk) = self.next_chunk(&mut input).await? {
             chunk.notes.iter().for_each(|note| context.output.note(note));
+            warn(&chunk.warnings);
             if let Some(known) = chunk.total {
                 total = known;
                 progress = Some(ProgressLine::counting(context, "Loading", "records"));
             }
 
-            for Entry { line, bytes } in chunk.entries {
+            for Entry { line, bytes, whole_row } in chunk.entries {
                 if (args.json || args.encoding.has_values()) && bytes.trim_ascii().is_empty() {
                     continue;
                 }
-                self.writer.wait_for_turn().await;
-                self.write(&bytes, Some(line)).await?;
+                self.write(&bytes, whole_row.as_deref(), Some(line)).await?;
 
                 let written = self.writer.written();
                 if written.failure.is_some() {
@@ -111,14 +139,34 @@ impl<'a> Production<'a> {
         }
     }
 
+    async fn next_chunk(
+        &mut self,
+        input: &mut mpsc::Receiver<Result<Chunk>>,
+    ) -> Result<Option<Chunk>> {
+        if let Some(deletions) = self.deletions.as_mut().filter(|deletions| deletions.has_waiting())
+        {
+            let soon = tokio::time::timeout(deletions::PAUSE, input.recv());
+            match self.writer.send_during(soon).await {
+                Ok(chunk) => return chunk.transpose(),
+                Err(_) => deletions.flush(&mut self.writer).await?,
+            }
+        }
+        self.writer.send_during(input.recv()).await.transpose()
+    }
+
     /// Whether the input is a file of the user, rather than the output of another command.
     fn is_loading(&self) -> bool {
         self.args.file.is_some() || self.args.layout.is_chosen()
     }
 
     /// Writes the record with this text, from this line of the input.
-    pub async fn write(&mut self, text: &[u8], line: Option<u64>) -> Result<()> {
-        let parsed = self.form.parse(text, self.context.now());
+    pub async fn write(
+        &mut self,
+        text: &[u8],
+        whole_row: Option<&[u8]>,
+        line: Option<u64>,
+    ) -> Result<()> {
+        let parsed = self.form.parse(text, whole_row, self.context.now());
         let mut item = parsed.map_err(|reason| Failure::other(at(line, &reason)))?;
         let topic = self.args.topic.clone().or(item.topic.take()).ok_or_else(|| {
             Failure::usage("the record contains no topic")
@@ -129,9 +177,20 @@ impl<'a> Production<'a> {
         }
         self.describe(&item.record, line);
 
+        let key_text = item.record.key.clone();
+        let plain_parts = self.plain_parts(&item.record);
+        let formatted = self.args.encoding.formats().encode(&mut item.record);
+        formatted.map_err(|reason| Failure::other(plain(&at(line, &reason))))?;
         if let Some(encoding) = &mut self.encoding {
             encoding.encode(&mut item.record, line).await?;
         }
+
+        if self.args.tombstone {
+            let deletion = Deletion { text: key_text.unwrap_or_default(), record: item.record };
+            return self.delete(&topic, deletion).await;
+        }
+
+        self.targets.warn_of_schemas(&topic, plain_parts).await?;
         if self.args.keep_partition && item.partition.is_none() {
             return Err(Failure::other("the record contains no partition for --keep-partition"));
         }
@@ -139,8 +198,40 @@ impl<'a> Production<'a> {
         let partition =
             self.targets.partition(&topic, &item.record, self.args.partition.or(of_item)).await?;
 
+        self.writer.wait_for_turn().await;
         self.writer.write(&partition, &item.record).await;
         Ok(())
+    }
+
+    async fn delete(&mut self, topic: &str, deletion: Deletion) -> Result<()> {
+        let deletions = match &mut self.deletions {
+            Some(deletions) => deletions,
+            none => {
+                let tombstones = self.targets.tombstones(topic).await?;
+                none.insert(Deletions::new(self.context, topic, tombstones))
+            }
+        };
+        deletions.add(deletion, &mut self.writer).await
+    }
+
+    /// The parts that are written as text, although the user may have meant them for a schema.
+    fn plain_parts(&self, record: &Record) -> &'static [Part] {
+        let encoding = &self.args.encoding;
+        let is_plain = |part: Part| {
+            let is_framed = part.framed(record).is_some();
+            part.of(record).filter(|_| !encoding.is_named(part) && !is_framed)
+        };
+        let has_json = is_plain(Part::Value)
+            .is_some_and(|value| matches!(value.trim_ascii_start(), [b'{' | b'[' | b'"', ..]));
+
+        // Other text is rarely meant for such a topic, and its writes need not wait for a check.
+        let is_structured = has_json || encoding.has_values() || record.value.is_none();
+        match (is_structured && is_plain(Part::Key).is_some(), has_json) {
+            (true, true) => &[Part::Key, Part::Value],
+            (true, false) => &[Part::Key],
+            (false, true) => &[Part::Value],
+            (false, false) => &[],
+        }
     }
 
     /// Whether a copy of the record would be wrong. Counts it.
@@ -171,8 +262,8 @@ impl<'a> Production<'a> {
     /// Shows the first records in a dry run, and notes the first that lacks its key.
     fn describe(&mut self, record: &Record, line: Option<u64>) {
         let output = &self.context.output;
-        if self.args.dry_run && self.is_loading() && self.writer.written().records < PREVIEW_RECORDS
-        {
+        if self.args.dry_run && self.is_loading() && self.previewed < PREVIEW_RECORDS {
+            self.previewed += 1;
             let key = record
                 .key
                 .as_deref()
@@ -196,7 +287,13 @@ impl<'a> Production<'a> {
     }
 
     /// Waits for all acknowledgements, and reports the offsets.
-    pub async fn finish(self, result: Result<()>) -> Result<()> {
+    pub async fn finish(mut self, mut result: Result<()>) -> Result<()> {
+        // The keys before a faulty line are deleted, as other records before it are written.
+        if let Some(deletions) = &mut self.deletions {
+            let flushed = deletions.flush(&mut self.writer).await;
+            result = flushed.and(result).and_then(|()| deletions.check());
+        }
+
         let output = &self.context.output;
         let written = self.writer.finish().await;
         if self.left_out.aborted > 0 {

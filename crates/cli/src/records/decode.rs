@@ -10,10 +10,20 @@ use std::{
 use bytes::Bytes;
 use chronik_admin::explanation::Cause;
 use chronik_client::ConsumedRecord;
-use chronik_records::select::Selector;
+use chronik_records::{
+    formats::{self, Formats},
+    select::Selector,
+};
 use chronik_registry_client::{Decoder, Part, Undecoded};
-use chronik_schema::{Format, Schema, framing::Payload, json, msgpack};
-use clap::{Args, ValueEnum};
+use chronik_schema::{
+    Format, Schema,
+    framing::{Payload, SchemaId},
+    json, msgpack,
+};
+use clap::{
+    Args, ValueEnum,
+    builder::{PossibleValue, PossibleValuesParser, TypedValueParser},
+};
 
 use crate::{
     context::Context,
@@ -39,15 +49,40 @@ pub(crate) struct DecodeArgs {
     /// With `--schema`, the Protobuf message [default: the first of the file]
     #[arg(long, value_name = "NAME", requires = "schema")]
     message: Option<String>,
+    /// Read each key in this format of Kafka's serializers, also for `--key`
+    #[arg(long, value_name = "FORMAT", value_parser = format_parser())]
+    key_format: Option<formats::Format>,
+    /// Read each value in this format of Kafka's serializers
+    #[arg(long, value_name = "FORMAT", value_parser = format_parser())]
+    #[arg(conflicts_with_all = ["decode", "schema"])]
+    value_format: Option<formats::Format>,
     #[command(flatten)]
     files: FileOptions,
 }
 
 impl DecodeArgs {
-    /// Whether the user has named a format.
+    /// For a command that prints no records.
+    pub fn of_keys(key_format: Option<formats::Format>) -> Self {
+        Self { key_format, ..Self::default() }
+    }
+
+    /// Whether the user has asked for JSON.
     pub fn is_requested(&self) -> bool {
         self.decode.is_some() || self.schema.is_some()
     }
+
+    pub fn formats(&self) -> Formats {
+        Formats { key: self.key_format, value: self.value_format }
+    }
+}
+
+/// Parses the name of a format of Kafka's serializers, and lists the names in the help.
+pub(crate) fn format_parser() -> impl TypedValueParser<Value = formats::Format> {
+    let names = formats::Format::ALL.map(|format| match format {
+        formats::Format::Int => PossibleValue::new(format.name()).alias("integer"),
+        _ => PossibleValue::new(format.name()),
+    });
+    PossibleValuesParser::new(names).try_map(|name| name.parse::<formats::Format>())
 }
 
 /// The format of values.
@@ -96,10 +131,13 @@ pub(crate) struct Decoding {
     /// The schema of `--schema`, and its message.
     file: Option<(Schema, Vec<usize>)>,
     decoder: Option<Decoder>,
+    formats: Formats,
+    /// The parts for which a format may still be suggested.
+    unhinted: Vec<Part>,
     has_keys: bool,
     has_values: bool,
     /// Whether the output has the converted record. Otherwise only the conditions apply to it.
-    pub is_shown: bool,
+    is_shown: bool,
     on_outage: OnOutage,
     /// The reasons that have been reported.
     reported: BTreeSet<String>,
@@ -132,8 +170,12 @@ impl Decoding {
         let is_selected = selector.grep.is_some() || selector.filter.is_some();
         let needs_registry =
             matches!(encoding, Some(Encoding::Auto | Encoding::Avro | Encoding::Protobuf));
-        let has_values = encoding != Some(Encoding::None) && (is_shown || is_selected);
-        let has_keys = (encoding.is_none() || needs_registry)
+        let formats = args.formats();
+        let has_values = formats.value.is_none()
+            && encoding != Some(Encoding::None)
+            && (is_shown || is_selected);
+        let has_keys = formats.key.is_none()
+            && (encoding.is_none() || needs_registry)
             && (selector.key.is_some() || selector.filter.is_some() || shows_keys);
         let found = match encoding {
             _ if needs_registry => {
@@ -164,7 +206,17 @@ impl Decoding {
             return Err(Failure::usage("--type, --include and --reference need --schema FILE"));
         }
         let decoder = registry.map(|registry| Decoder::new(registry, context.env.clock.clone()));
+
+        // A program that reads raw bytes needs no advice, unless its condition can find nothing.
+        let is_read = is_watched || context.output.format == crate::format::Format::Csv;
+        let mut unhinted = Vec::new();
+        unhinted.extend((has_keys && (is_read || selector.key.is_some())).then_some(Part::Key));
+        unhinted.extend(
+            (has_values && !args.is_requested() && (is_read || is_selected)).then_some(Part::Value),
+        );
         Ok(Self {
+            formats,
+            unhinted,
             encoding,
             file,
             decoder,
@@ -176,14 +228,75 @@ impl Decoding {
         })
     }
 
-    /// The JSON text of the key. A failure is not reported, because numbers look like schema IDs.
-    pub async fn key(&self, consumed: &ConsumedRecord) -> Option<Bytes> {
-        let decoder = self.decoder.as_ref().filter(|_| self.has_keys)?;
-        Some(decoder.decode(consumed, Part::Key).await?.ok()?.json.into())
+    /// The record as the output has it. A part with a format is converted in each output.
+    pub fn shown<'r>(
+        &self,
+        stored: &'r ConsumedRecord,
+        decoded: Cow<'r, ConsumedRecord>,
+    ) -> Cow<'r, ConsumedRecord> {
+        if self.is_shown {
+            return decoded;
+        }
+        let formatted = |part: Part| self.formats.of(part).and(part.of(&decoded.record).cloned());
+        Converted { key: formatted(Part::Key), value: formatted(Part::Value), fault: None }
+            .apply(stored)
+    }
+
+    /// The text of the key. A failure of its schema is not reported, because numbers look like schema IDs.
+    pub async fn key(&mut self, consumed: &ConsumedRecord) -> Converted {
+        if let Some(converted) = self.with_format(consumed, Part::Key) {
+            return converted;
+        }
+
+        let decoded = match self.decoder.as_ref().filter(|_| self.has_keys) {
+            Some(decoder) => decoder.decode(consumed, Part::Key).await.and_then(Result::ok),
+            None => None,
+        };
+        if decoded.is_none() {
+            self.suggest_format(consumed, Part::Key);
+        }
+        Converted { key: decoded.map(|decoded| decoded.json.into()), ..Converted::default() }
+    }
+
+    /// `None` if the part has no format, or is null.
+    fn with_format(&self, consumed: &ConsumedRecord, part: Part) -> Option<Converted> {
+        let decoded = self.formats.of(part)?.decode(part.of(&consumed.record)?);
+        Some(match (decoded, part) {
+            (Ok(text), Part::Key) => Converted { key: Some(text.into()), ..Converted::default() },
+            (Ok(text), Part::Value) => {
+                Converted { value: Some(text.into()), ..Converted::default() }
+            }
+            (Err(reason), _) => Converted {
+                fault: Some(fault(consumed, part, Some(&reason))),
+                ..Converted::default()
+            },
+        })
+    }
+
+    /// Notes once that a part looks like a number of a serializer.
+    fn suggest_format(&mut self, consumed: &ConsumedRecord, part: Part) {
+        if self.note.is_some() || !self.unhinted.contains(&part) {
+            return;
+        }
+        let Some(format) =
+            part.of(&consumed.record).and_then(|bytes| formats::Format::guess(bytes))
+        else {
+            return;
+        };
+
+        self.unhinted.retain(|other| *other != part);
+        let ConsumedRecord { partition, offset, .. } = consumed;
+        let name = part.name();
+        self.note = Some(format!(
+            "{partition} offset {offset}: the {name} is no text. If it is a number, add `--{name}-format {format}`."
+        ));
     }
 
     /// Converts the value. Null remains null.
     pub async fn value(&mut self, consumed: &ConsumedRecord) -> Result<Converted> {
+        if let Some(converted) = self.with_format(consumed, Part::Value) {
+            return Ok(converted);
+        }
         let Some(bytes) = consumed.record.value.as_deref().filter(|_| self.has_values) else {
             return Ok(Converted::default());
         };
@@ -202,18 +315,16 @@ impl Decoding {
             }
             _ => {
                 let text = self.with_registry(consumed, None).await?;
+                if text.is_err() {
+                    self.suggest_format(consumed, Part::Value);
+                }
                 return Ok(Converted { value: text.ok().map(Bytes::from), ..Converted::default() });
             }
         };
         Ok(match text {
             Ok(text) => Converted { value: Some(text.into()), ..Converted::default() },
             Err(reason) => {
-                let ConsumedRecord { partition, offset, .. } = consumed;
-                let reason =
-                    reason.map(|reason| format!(": {}", plain(&reason))).unwrap_or_default();
-                let fault = format!(
-                    "{partition} offset {offset}: the value cannot be decoded and is printed unchanged{reason}"
-                );
+                let fault = fault(consumed, Part::Value, reason.as_deref());
                 Converted { fault: Some(fault), ..Converted::default() }
             }
         })
@@ -250,7 +361,10 @@ impl Decoding {
     /// Reports each reason once, also for a record that is not printed: the conditions have not seen its fields.
     fn report(&mut self, consumed: &ConsumedRecord, undecoded: &Undecoded) {
         let is_ignored = undecoded.error.is_outage() && self.on_outage == OnOutage::Ignore;
-        if is_ignored || self.reported.len() >= NOTES_MAX {
+        // Small numbers begin like schema 0, and get the hint for a format instead.
+        let is_number = undecoded.id == SchemaId::Id(0)
+            && consumed.record.value.as_deref().and_then(formats::Format::guess).is_some();
+        if is_ignored || is_number || self.reported.len() >= NOTES_MAX {
             return;
         }
         let reason = match undecoded.error.cause {
@@ -264,6 +378,16 @@ impl Decoding {
             )));
         }
     }
+}
+
+/// The message for a part that lacks the format that the user has named.
+fn fault(consumed: &ConsumedRecord, part: Part, reason: Option<&str>) -> String {
+    let ConsumedRecord { partition, offset, .. } = consumed;
+    let reason = reason.map(|reason| format!(": {}", plain(reason))).unwrap_or_default();
+    format!(
+        "{partition} offset {offset}: the {} cannot be decoded and is printed unchanged{reason}",
+        part.name()
+    )
 }
 
 /// Decodes a value with the schema of a file. The value can have a schema ID, which is ignored.

@@ -5,6 +5,8 @@ use std::borrow::Cow;
 use chronik_client::ConsumedRecord;
 use chronik_records::{
     filter::Filter,
+    formats::Format,
+    keys::KeyQuery,
     select::{FilterTally, Selector},
 };
 use clap::Args;
@@ -30,15 +32,12 @@ pub(crate) struct ConditionArgs {
 }
 
 impl ConditionArgs {
-    pub fn selector(&self) -> Result<Selector> {
+    pub fn selector(&self, key_format: Option<Format>) -> Result<Selector> {
+        let key = self.key.clone().map(|text| KeyQuery::new(text.into(), key_format)).transpose();
+        let key = key.map_err(|reason| Failure::usage(format!("--key: {}", plain(&reason))))?;
         let filter = self.filter.as_deref().map(Filter::compile).transpose();
         let filter = filter.map_err(|reason| Failure::usage(format!("--filter: {reason}")))?;
-        Ok(Selector {
-            key: self.key.clone(),
-            grep: self.grep.clone(),
-            filter,
-            ..Selector::default()
-        })
+        Ok(Selector { key, grep: self.grep.clone(), filter, ..Selector::default() })
     }
 }
 
@@ -58,12 +57,14 @@ pub(crate) struct Selected<'r> {
 impl Selection {
     /// The caller prints [`Decoding::note`] afterwards.
     pub async fn select<'r>(&mut self, record: &'r ConsumedRecord) -> Result<Option<Selected<'r>>> {
-        let key = self.decoding.key(record).await;
+        let Converted { key, fault: key_fault, .. } = self.decoding.key(record).await;
         if !self.selector.selects_key(record.record.key.as_deref(), key.as_deref()) {
             return Ok(None);
         }
 
-        let converted = Converted { key, ..self.decoding.value(record).await? };
+        let of_value = self.decoding.value(record).await?;
+        let converted =
+            Converted { key, value: of_value.value, fault: key_fault.or(of_value.fault) };
         let decoded = converted.apply(record);
         Ok(self.selector.selects(&decoded).then_some(Selected { decoded, fault: converted.fault }))
     }

@@ -24,7 +24,7 @@ use crate::{
     position::Place,
     progress::ProgressLine,
     records::{
-        decode::{DecodeArgs, Decoding},
+        decode::{DecodeArgs, Decoding, format_parser},
         range::{Located, Locator, Offsets, bounds, check_complete},
         select::{ConditionArgs, Selection},
         write::{Partitioner, SendArgs, conclude, positions, refuse_empty_letters, rows},
@@ -64,6 +64,9 @@ pub struct CopyArgs {
     partitions: Vec<i32>,
     #[command(flatten)]
     conditions: ConditionArgs,
+    /// The format of Kafka's serializers that `--key` has
+    #[arg(long, value_name = "FORMAT", value_parser = format_parser(), requires = "key")]
+    key_format: Option<chronik_records::formats::Format>,
     /// Store the progress in this consumer group, and continue at its offsets
     #[arg(short, long)]
     group: Option<String>,
@@ -81,8 +84,9 @@ pub struct CopyArgs {
 }
 
 pub(super) async fn run(context: &Context, args: &CopyArgs) -> Result<()> {
-    let selector = args.conditions.selector()?;
-    let decoding = Decoding::new(context, &DecodeArgs::default(), &selector, None).await?;
+    let selector = args.conditions.selector(args.key_format)?;
+    let decoding =
+        Decoding::new(context, &DecodeArgs::of_keys(args.key_format), &selector, None).await?;
     let client = context.client().await?;
     let topics = std::slice::from_ref(&args.source);
     let locator = Locator { context, client: &client, topics, isolation: Isolation::ReadCommitted };

@@ -1,6 +1,7 @@
 //! Records of a topic: search, whole records, and new ones.
 
 pub(crate) mod coding;
+mod delete;
 pub(crate) mod load;
 pub(crate) mod produce;
 mod range;
@@ -26,18 +27,18 @@ use chronik_admin::{
 use chronik_client::{
     Client, ConsumedRecord, Fetched, Isolation, PartitionName, Range, ReadOptions, Reader,
 };
-use chronik_records::select::FilterTally;
+use chronik_records::{keys::KeyQuery, select::FilterTally};
 use chronik_registry_client as registry_client;
 use chronik_schema::msgpack;
 use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
 use utoipa_axum::{router::OpenApiRouter, routes};
 
-use self::coding::Decoding;
+use self::coding::{Decoding, Formatted};
 use super::{Caller, topics};
 use crate::{
     failure::{ApiError, Result},
-    search::{self, Cursor, FilterProcess, Match, Selector, Text},
+    search::{self, Cursor, FilterProcess, Match, Reading, Selector, Text},
     view::View,
 };
 
@@ -104,6 +105,10 @@ pub(crate) struct Content {
     /// JSON text, if the content is a whole map or array in MsgPack.
     msgpack: Option<String>,
     schema: Option<Decoding>,
+    /// With `key_format` or `value_format`, which replace the schema.
+    formatted: Option<Formatted>,
+    /// JSON text, if the content is an envelope of Kafka Connect. It can be shortened if the content is.
+    payload: Option<String>,
     /// The size of the whole content.
     size: usize,
     shortened: bool,
@@ -125,7 +130,17 @@ impl Content {
         let msgpack =
             if bytes.len() > max.min(WHOLE_BYTES_MAX) { None } else { msgpack::detect(bytes) };
         let text = text.map(str::to_owned);
-        Self { text, base64, msgpack, schema: None, size: bytes.len(), shortened }
+        let payload = search::payload_of(bytes, max);
+        Self {
+            text,
+            base64,
+            msgpack,
+            schema: None,
+            formatted: None,
+            payload,
+            size: bytes.len(),
+            shortened,
+        }
     }
 }
 
@@ -156,16 +171,22 @@ fn row(
 }
 
 impl RecordRow {
-    /// Adds the JSON of a key and a value with a schema.
-    async fn decode(&mut self, view: &View, consumed: &ConsumedRecord, max: usize) {
-        let Some(decoder) = view.decoder() else { return };
+    /// Adds the text of a key and a value with a format or a schema.
+    async fn decode(&mut self, reading: Reading<'_>, consumed: &ConsumedRecord, max: usize) {
         let contents = [
             (registry_client::Part::Key, &mut self.key),
             (registry_client::Part::Value, &mut self.value),
         ];
         for (part, content) in contents {
-            if let Some(content) = content {
-                content.schema = coding::decode(decoder, consumed, part, max).await;
+            let (Some(content), Some(bytes)) = (content, part.of(&consumed.record)) else {
+                continue;
+            };
+            match (reading.formats.of(part), reading.decoder) {
+                (Some(format), _) => content.formatted = Some(Formatted::new(format, bytes, max)),
+                (None, Some(decoder)) => {
+                    content.schema = coding::decode(decoder, consumed, part, max).await
+                }
+                (None, None) => {}
             }
         }
     }
@@ -181,8 +202,12 @@ async fn outcomes_of(reader: &Client, records: &[&ConsumedRecord]) -> Outcomes {
 fn listed_row(found: &Match, outcomes: &Outcomes) -> RecordRow {
     let mut row = row(&found.consumed, outcomes, CONTENT_BYTES_MAX, HEADERS_MAX);
     let contents = [&mut row.key, &mut row.value];
-    for (content, removed) in contents.into_iter().zip(found.removed_bytes) {
-        content.iter_mut().for_each(|content| content.size += removed);
+    for ((content, removed), payload) in
+        contents.into_iter().zip(found.removed_bytes).zip(&found.payloads)
+    {
+        let Some(content) = content else { continue };
+        content.size += removed;
+        content.payload.clone_from(payload);
         row.size += removed;
     }
     row
@@ -221,6 +246,10 @@ struct Search {
     text: Option<String>,
     /// A jq filter.
     filter: Option<String>,
+    /// Reads the keys, and `key`, in a format of Kafka's serializers: `string`, `short`, `int`, `long`, `float`, `double`, `boolean`, `uuid` or `hex`.
+    key_format: Option<String>,
+    /// The same for the values.
+    value_format: Option<String>,
     /// 50 by default, at most 500.
     limit: Option<usize>,
     cursor: Option<String>,
@@ -252,10 +281,14 @@ async fn list(
         Some(text) => Some(FilterProcess::start(text).await?),
         None => None,
     };
-    let key = query.key.as_ref().filter(|key| !key.is_empty());
+    let formats =
+        coding::formats_named(query.key_format.as_deref(), query.value_format.as_deref())?;
+    let reading = Reading { decoder: view.decoder(), formats };
+    let key = query.key.clone().filter(|key| !key.is_empty());
+    let key = key.map(|text| KeyQuery::new(text.into(), formats.key)).transpose();
+    let key = key.map_err(|reason| ApiError::invalid(format!("invalid key: {reason}")))?;
     let text = query.text.as_deref().filter(|text| !text.is_empty()).map(Text::new).transpose()?;
-    let selector =
-        Selector { key: key.map(|key| key.clone().into()), text, filter, decoder: view.decoder() };
+    let selector = Selector { key, text, filter, reading };
     let limit = query.limit.unwrap_or(ROWS).clamp(1, ROWS_MAX);
     let bytes = view.size_bytes(&topic);
     let partitions = known.partitions.len();
@@ -267,7 +300,7 @@ async fn list(
     let mut rows: Vec<_> = found.records.iter().map(|found| listed_row(found, &outcomes)).collect();
     let decoding = async {
         for (row, found) in rows.iter_mut().zip(&found.records) {
-            row.decode(&view, &found.consumed, CONTENT_BYTES_MAX).await;
+            row.decode(reading, &found.consumed, CONTENT_BYTES_MAX).await;
             tokio::task::yield_now().await;
         }
     };
@@ -299,6 +332,9 @@ struct Download {
     download: Option<Field>,
     /// Returns all headers and does not shorten contents.
     whole: Option<bool>,
+    /// As in a search.
+    key_format: Option<String>,
+    value_format: Option<String>,
 }
 
 /// Reads one record.
@@ -311,6 +347,8 @@ async fn describe(
     Path((topic, partition, offset)): Path<(String, i32, i64)>,
     Query(query): Query<Download>,
 ) -> Result<Response> {
+    let formats =
+        coding::formats_named(query.key_format.as_deref(), query.value_format.as_deref())?;
     let partition = PartitionName::new(topic, partition);
     let found = read_one(&view, &partition, offset).await?;
     if query.download.is_some() || query.whole == Some(true) {
@@ -323,7 +361,7 @@ async fn describe(
         }
         None => {
             let mut row = row(&found, &outcomes, WHOLE_BYTES_MAX, HEADERS_MAX);
-            row.decode(&view, &found, WHOLE_BYTES_MAX).await;
+            row.decode(Reading { decoder: view.decoder(), formats }, &found, WHOLE_BYTES_MAX).await;
             return Ok(Json(row).into_response());
         }
         Some(Field::Key) => ("key", found.record.key),
@@ -403,6 +441,8 @@ mod tests {
             base64: None,
             msgpack: None,
             schema: None,
+            formatted: None,
+            payload: None,
             size,
             shortened,
         };
@@ -418,6 +458,8 @@ mod tests {
             base64: Some(base64.to_owned()),
             msgpack: None,
             schema: None,
+            formatted: None,
+            payload: None,
             size,
             shortened,
         };

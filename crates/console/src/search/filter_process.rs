@@ -3,7 +3,7 @@
 //! | the console sends | the process responds |
 //! |---|---|
 //! | the filter | the error of its compilation, or null |
-//! | a number of records, and the records; JSON replaces what has a schema | one [`Verdict`] for each, and the reason of the first failure |
+//! | a number of records, and the records; text replaces what has a schema or a format | one [`Verdict`] for each, and the reason of the first failure |
 //!
 //! Numbers have 8 bytes. Other fields have their length first, or -1 for null. Both sides are the same program, so the
 //! encoding has no version.
@@ -21,7 +21,7 @@ use chronik_records::{
     filter::Filter,
     select::{FilterTally, shortened},
 };
-use chronik_registry_client::{Decoder, Part};
+use chronik_registry_client::Part;
 use chronik_types::Timestamp;
 use tokio::{
     io::{AsyncReadExt as _, AsyncWriteExt as _, BufWriter},
@@ -30,7 +30,7 @@ use tokio::{
     time::timeout,
 };
 
-use super::{STEP_TIMEOUT_MAX, decoded, exceeded};
+use super::{Reading, STEP_TIMEOUT_MAX, exceeded};
 use crate::failure::{ApiError, Result};
 
 const KIND: ChildKind =
@@ -88,11 +88,11 @@ impl FilterProcess {
     pub async fn retain(
         &mut self,
         records: &mut Vec<ConsumedRecord>,
-        decoder: Option<&Decoder>,
+        reading: Reading<'_>,
     ) -> Result<()> {
         let mut matches = Vec::with_capacity(records.len());
         for part in records.chunks(RECORDS_PER_MESSAGE) {
-            matches.extend(self.evaluate(part, decoder).await.map_err(|_| ended_at(part))?);
+            matches.extend(self.evaluate(part, reading).await.map_err(|_| ended_at(part))?);
         }
         let mut matches = matches.into_iter();
         records.retain(|_| matches.next() == Some(true));
@@ -115,7 +115,7 @@ impl FilterProcess {
     async fn evaluate(
         &mut self,
         records: &[ConsumedRecord],
-        decoder: Option<&Decoder>,
+        reading: Reading<'_>,
     ) -> io::Result<Vec<bool>> {
         self.connection.write_i64(records.len() as i64).await?;
         for consumed @ ConsumedRecord { partition, offset, record, .. } in records {
@@ -125,7 +125,7 @@ impl FilterProcess {
             }
             self.send(Some(partition.topic.as_bytes())).await?;
             for part in [Part::Key, Part::Value] {
-                let json = decoded(decoder, consumed, part).await.map(Bytes::from);
+                let json = reading.text(consumed, part).await.map(Bytes::from);
                 self.send(json.as_ref().or(part.of(record)).map(Bytes::as_ref)).await?;
             }
             for header in &record.headers {

@@ -4,6 +4,7 @@ use std::collections::{BTreeMap, VecDeque};
 
 use bytes::Bytes;
 use chronik_client::ConsumedRecord;
+use chronik_records::envelope;
 
 use super::{CONTENT_BYTES_MAX, content_bytes};
 
@@ -12,10 +13,28 @@ pub(crate) struct Match {
     pub consumed: ConsumedRecord,
     /// The missing bytes of key and value.
     pub removed_bytes: [usize; 2],
+    /// The payloads of key and value, if those are envelopes of Kafka Connect. The schema before one often fills the shortened content.
+    pub payloads: [Option<String>; 2],
+}
+
+impl Match {
+    pub fn memory_bytes(&self) -> usize {
+        self.consumed.memory_bytes()
+            + self.payloads.iter().flatten().map(String::len).sum::<usize>()
+    }
+}
+
+/// At most `max` bytes of the payload in an envelope of Kafka Connect.
+pub(crate) fn payload_of(bytes: &[u8], max: usize) -> Option<String> {
+    let payload = envelope::payload(bytes)?;
+    payload.get(..payload.floor_char_boundary(max)).map(str::to_owned)
 }
 
 impl From<ConsumedRecord> for Match {
     fn from(mut consumed: ConsumedRecord) -> Self {
+        let payloads = [&consumed.record.key, &consumed.record.value]
+            .map(|content| payload_of(content.as_deref()?, CONTENT_BYTES_MAX));
+
         let shorten = |content: &mut Option<Bytes>| {
             let bytes = content.as_mut()?;
             let kept = Bytes::copy_from_slice(bytes.get(..=CONTENT_BYTES_MAX)?);
@@ -23,7 +42,7 @@ impl From<ConsumedRecord> for Match {
         };
         let contents = [&mut consumed.record.key, &mut consumed.record.value];
         let removed_bytes = contents.map(|content| shorten(content).unwrap_or(0));
-        Self { consumed, removed_bytes }
+        Self { consumed, removed_bytes, payloads }
     }
 }
 

@@ -1,10 +1,10 @@
 //! The search for plain text in records.
 
 use chronik_client::ConsumedRecord;
-use chronik_registry_client::{Decoder, Part};
+use chronik_registry_client::Part;
 use regex::bytes::Regex;
 
-use super::decoded;
+use super::Reading;
 use crate::failure::{ApiError, Result};
 
 const TEXT_BYTES_MAX: usize = 1_000;
@@ -28,17 +28,17 @@ impl Text {
     }
 
     /// Keeps the records that have the text in a header, or in the bytes or the decoded form of key or value.
-    pub async fn retain(&self, records: &mut Vec<ConsumedRecord>, decoder: Option<&Decoder>) {
+    pub async fn retain(&self, records: &mut Vec<ConsumedRecord>, reading: Reading<'_>) {
         for consumed in std::mem::take(records) {
-            if self.is_in(&consumed, decoder).await {
+            if self.is_in(&consumed, reading).await {
                 records.push(consumed);
             }
         }
     }
 
-    async fn is_in(&self, consumed: &ConsumedRecord, decoder: Option<&Decoder>) -> bool {
+    async fn is_in(&self, consumed: &ConsumedRecord, reading: Reading<'_>) -> bool {
         for part in [Part::Value, Part::Key] {
-            let is_found = match decoded(decoder, consumed, part).await {
+            let is_found = match reading.text(consumed, part).await {
                 Some(json) => self.0.is_match(json.as_bytes()),
                 None => part.of(&consumed.record).is_some_and(|bytes| self.0.is_match(bytes)),
             };

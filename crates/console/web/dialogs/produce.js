@@ -1,4 +1,4 @@
-// Produces one record, a copy of one, or the records of a file.
+// Produces one record, a copy of one, a tombstone, or the records of a file.
 
 import { signal } from "@preact/signals";
 import { useState } from "preact/hooks";
@@ -6,12 +6,13 @@ import { send } from "../lib/api.js";
 import { command, quote } from "../lib/command.js";
 import { useOnce } from "../lib/data.js";
 import { el, use } from "../lib/element.js";
+import { FORMATS, formatWords } from "../lib/formats.js";
 import { path } from "../lib/route.js";
 import { formatTitle } from "../lib/schemas.js";
 import { bytes, plural } from "../lib/units.js";
 import { Dialog } from "../parts/dialog.js";
-import { useDryRun } from "../parts/dry-run.js";
-import { Field, Select, TextArea } from "../parts/field.js";
+import { Consequences, useDryRun } from "../parts/dry-run.js";
+import { Check, Field, Select, TextArea } from "../parts/field.js";
 import { useEnvelope } from "./produce/envelope.js";
 import { FilePreview, useFile } from "./produce/file.js";
 
@@ -20,6 +21,14 @@ import { FilePreview, useFile } from "./produce/file.js";
 
 /** The last record that this tab has produced. */
 export const lastProduced = signal(/** @type {{ topic: string, partition: number, offset: number | null } | null} */ (null));
+
+export const TOMBSTONE_EFFECT = "A tombstone has no value. In a compacted topic, it deletes the earlier records of its key.";
+
+/** Returns the sentence about new records. @param {string} topic @param {import("../api").Produced} produced @param {string} noun */
+export function announce(topic, { partition, offset, records }, noun) {
+  lastProduced.value = { topic, partition, offset };
+  return `Produced ${plural(records, noun)}${records === 1 ? ":" : ", the first at"} ${topic}-${partition} offset ${offset}`;
+}
 
 /** @param {{ topic: string, record: RecordRow | null }} properties `record`: the record to copy */
 export function Produce({ topic, record }) {
@@ -30,11 +39,19 @@ export function Produce({ topic, record }) {
   const envelope = useEnvelope(record !== null);
   const file = useFile();
   const [message, setMessage] = useState("");
-  const named = value.format === "PROTOBUF" && !value.copied && message !== "" ? message : null;
+  const [isTicked, setTicked] = useState(false);
+  const deletes = isTicked && !record && !file.isChosen;
+  const named = value.language === "PROTOBUF" && !value.copied && !deletes && message !== "" ? message : null;
 
   // An empty field is no key, but an empty value.
   const keyText = key.copied || file.hasKeys ? null : key.text || null;
-  const common = { ...envelope.fields, key: keyText, key_schema: key.schema, value_schema: value.schema, message: named };
+  const hasKeys = keyText !== null || file.hasKeys;
+  const valueSchema = deletes ? null : value.schema;
+  const formats = { key_format: hasKeys ? key.format : "", value_format: deletes ? "" : value.format };
+  const common = { ...envelope.fields, ...formats, key: keyText, key_schema: key.schema, value_schema: valueSchema, message: named };
+  const recordsPath = `${path("topics", topic)}/records`;
+  const tombstone = deletes && hasKeys && envelope.isValid ? { ...common, value: null } : null;
+  const deletion = useDryRun("POST", recordsPath, tombstone);
   const loadPath = `${path("topics", topic)}/load`;
   const load = file.fields && envelope.isValid ? { ...common, ...file.fields } : null;
   const plan = useDryRun("POST", loadPath, load);
@@ -47,27 +64,25 @@ export function Produce({ topic, record }) {
   const produceOne = async () => {
     // The node copies the headers and the unchanged fields.
     const copy = record && { partition: record.partition, offset: record.offset, key: key.copied, value: value.copied };
-    const body = { ...common, value: value.copied ? null : value.text, copy_of: copy };
-    const { partition, offset } = /** @type {import("../api").Produced} */ (
-      await send("POST", `${path("topics", topic)}/records`, body)
-    );
-    lastProduced.value = { topic, partition, offset };
-    return `Produced 1 record: ${topic}-${partition} offset ${offset}`;
+    const body = { ...common, value: value.copied ? null : value.text, copy_of: copy, detect_partitioner: true };
+    return announce(topic, await send("POST", recordsPath, tombstone ?? body), deletes ? "tombstone" : "record");
   };
 
   const changes = { ...(key.copied ? {} : { key: key.text || null }), ...(value.copied ? {} : { value: value.text }) };
-  const options = Object.entries({ "--key-schema": key.text || file.hasKeys ? key.schema : null, "--schema": value.schema, "--message": named });
-  const words = [...options.flatMap(([name, one]) => (one === null ? [] : [name, one])), ...envelope.words];
-  const detectsHash = file.isChosen && (keyText !== null || file.hasKeys) && envelope.fields.partition === null;
+  const options = Object.entries({ "--key-schema": hasKeys ? key.schema : null, "--schema": valueSchema, "--message": named });
+  const words = [...options.flatMap(([name, one]) => (one === null ? [] : [name, one])), ...formatWords(formats), ...envelope.words];
+  const detectsHash = hasKeys && !deletes && envelope.fields.partition === null;
   if (detectsHash) words.push("--partitioner", "auto");
-  const contents = [...(keyText ? ["-k", keyText] : []), ...(file.isChosen ? file.words : [value.text])];
+  const valueWords = deletes ? ["--tombstone"] : [value.text];
+  const contents = [...(keyText ? ["-k", keyText] : []), ...(file.isChosen ? file.words : valueWords)];
   // Until the subjects are known, JSON could be written to a topic whose consumers expect a schema.
   const knowsSchemas = subjects.value !== null || subjects.failure !== null;
 
   return use(Dialog, {
     title: record ? "Produce again" : "Produce record",
-    action: "Produce",
-    ready: knowsSchemas && envelope.isValid && (!file.isChosen || plan.value !== null),
+    action: deletes ? "Delete key" : "Produce",
+    danger: deletes,
+    ready: knowsSchemas && envelope.isValid && (!file.isChosen || plan.value !== null) && (!deletes || deletion.value !== null),
     command: record ? copyCommand(topic, record, changes, words) : command("produce", topic, ...words, ...contents),
     run: file.isChosen ? produceFile : produceOne,
     children: [
@@ -78,31 +93,37 @@ export function Produce({ topic, record }) {
             label: "Key",
             value: key.text,
             change: key.setText,
-            hint: file.isChosen ? "" : "A new key selects its partition as in Java's producer. By default, librdkafka selects another one.",
+            hint: file.isChosen ? "" : "The key gets its partition by the partitioner that the stored keys show.",
             input: { class: "code" },
           })),
       key.select,
+      !record && !file.isChosen && use(Check, { label: "Write a tombstone", checked: isTicked, change: setTicked }),
+      deletes && el("p", { class: "label" }, TOMBSTONE_EFFECT),
       !file.isChosen &&
+        !deletes &&
         (value.sentence ??
           use(TextArea, { label: "Value", value: value.text, change: value.setText, rows: 6, placeholder: '{"id": 1, "amount": 950}' })),
-      !record && file.controls,
-      value.select,
+      !record && !deletes && file.controls,
+      !deletes && value.select,
       subjects.value?.incomplete && el("p", { class: "label" }, `The schemas of the topic are unknown: ${subjects.value.incomplete}`),
-      value.format === "PROTOBUF" &&
+      value.language === "PROTOBUF" &&
+        !deletes &&
         use(Field, { label: "Message", value: message, change: setMessage, hint: "By default the first message of the schema." }),
       envelope.controls,
       use(FilePreview, plan),
+      use(Consequences, deletion),
     ],
   });
 }
 
 /**
- * The text and the schema of the key or the value. `sentence` replaces the field unless the content is a whole text.
+ * The text, and the schema or the format, of the key or the value. `sentence` replaces the field unless the content is a whole text.
  * @param {string} name @param {RecordRow["key"]} content @param {SubjectRow | undefined} subject @param {boolean} isCopy
  */
 function usePart(name, content, subject, isCopy) {
   const decoded = content?.schema?.json ? content.schema : null;
-  const whole = content?.shortened || decoded?.shortened ? null : (decoded?.json ?? content?.text ?? null);
+  const formatted = typeof content?.formatted?.text === "string" ? content.formatted : null;
+  const whole = content?.shortened || decoded?.shortened ? null : (formatted?.text ?? decoded?.json ?? content?.text ?? null);
   const fixed = content !== null && whole === null;
   const [edited, setText] = useState(/** @type {string | null} */ (null));
   const [chosen, choose] = useState(/** @type {string | null} */ (null));
@@ -110,17 +131,22 @@ function usePart(name, content, subject, isCopy) {
     ...(decoded && /^\d+$/.test(decoded.id) ? [{ schema: decoded.id, format: decoded.format, title: `schema ${decoded.id}, as the original` }] : []),
     ...(subject ? [{ schema: "latest", format: subject.format, title: `version ${subject.version} of ${subject.subject}` }] : []),
   ];
-  const standard = content && !decoded ? "" : (choices[0]?.schema ?? "");
-  const choice = choices.find((one) => one.schema === (chosen ?? standard));
+  const standard = formatted?.format ?? (content && !decoded ? "" : (choices[0]?.schema ?? ""));
+  const selected = chosen ?? standard;
+  const choice = choices.find((one) => one.schema === selected);
+  const format = FORMATS.some(([known]) => known === selected) ? selected : "";
   const text = edited ?? whole ?? "";
-  const copied = isCopy && text === (whole ?? "") && (chosen ?? standard) === standard;
-  const options = [...choices.map(({ schema, format, title }) => [schema, `${formatTitle(format ?? "")}: ${title}`]), ["", "None: the text as it is"]];
+  const copied = isCopy && text === (whole ?? "") && selected === standard;
+
+  const schemas = choices.map((one) => [one.schema, `${formatTitle(one.format ?? "")}: ${one.title}`]);
+  const options = [...schemas, ["", "None: the text as it is"], ...FORMATS];
   return {
     ...{ text, setText, copied },
     schema: copied ? null : (choice?.schema ?? null),
-    format: fixed ? null : choice?.format,
+    format: copied ? "" : format,
+    language: fixed ? null : choice?.format,
     sentence: fixed ? el("p", null, `The ${name.toLowerCase()} (${bytes(content.size)}) is copied unchanged.`) : null,
-    select: !fixed && choices.length > 0 && use(Select, { label: `${name} encoding`, value: choice?.schema ?? "", options, change: choose }),
+    select: !fixed && use(Select, { label: `${name} encoding`, value: choice?.schema ?? format, options, change: choose }),
   };
 }
 

@@ -1,29 +1,32 @@
 //! CSV with a header, as programs and spreadsheets save it. Each row becomes a JSON object.
 //!
 //! ```text
-//! bytes ─► rows ─► header ─► types of the columns ─► objects
+//! bytes ─► rows ─► table ─► columns ─┬─► by the field of the schema: cell, time
+//!                                    └─► by the cells of the column: evidence
 //! ```
 //!
-//! **Invariant:** what has two readings is an error that names the option which decides.
+//! **Invariants**
+//! - What has two readings stays text with a warning, or is an error that names the option which decides.
+//! - A pipe gives the records of the same file, or says at which row it differs.
 
+mod cell;
 mod columns;
+mod evidence;
 mod header;
 mod number;
 mod rows;
-mod schema_fields;
+mod table;
+#[cfg(test)]
+mod tests;
+mod time;
+mod total;
 
-use std::io::Read;
+use chronik_registry_client::Encoder;
 
-use self::{
-    columns::Survey,
-    header::Header,
-    rows::{Row, Rows},
-};
-pub use self::{number::DecimalMark, schema_fields::SchemaFields};
-use super::{Entry, LoadError, Recipient, Source, decoded};
+use self::{columns::Columns, table::Table};
+pub use self::{number::DecimalMark, time::TimeFormat};
+use super::{LoadError, Recipient, Source};
 
-/// The start of a file in which its separator and its header are searched.
-const SAMPLE_BYTES: u64 = 256 << 10;
 /// The rows of a pipe that decide the types of the columns.
 const SAMPLE_ROWS: usize = 1_000;
 
@@ -32,6 +35,8 @@ const SAMPLE_ROWS: usize = 1_000;
 pub struct CsvOptions {
     /// The character between cells.
     pub delimiter: Option<u8>,
+    /// Whether a quote is an ordinary character.
+    pub has_no_quoting: bool,
     /// The name of the character encoding, for a file without a byte order mark.
     pub encoding: Option<String>,
     /// The line of the header, counted from 1.
@@ -40,8 +45,14 @@ pub struct CsvOptions {
     pub decimal_mark: Option<DecimalMark>,
     /// The columns that are text, also if they have only digits.
     pub text_columns: Vec<String>,
-    /// The fields of the schema of the values, which decide the types of their columns.
-    pub fields: SchemaFields,
+    /// The columns that the values do not get.
+    pub skipped_columns: Vec<String>,
+    /// What the numbers in columns of dates and timestamps are.
+    pub time_formats: Vec<(String, TimeFormat)>,
+    /// The zone of times that have none: a name or an offset.
+    pub time_zone: Option<String>,
+    /// The schema of the values, whose fields decide the types of their columns.
+    pub schema: Option<Encoder>,
 }
 
 pub(super) fn read(
@@ -49,104 +60,112 @@ pub(super) fn read(
     options: &CsvOptions,
     recipient: &mut dyn Recipient,
 ) -> Result<(), LoadError> {
-    let mut table = Table::open(source, options)?;
-    let mut survey = Survey::new(&table.header, options)?;
+    match source.can_be_read_twice() {
+        true => read_file(source, options, recipient),
+        false => read_pipe(Table::open(source, options)?, options, recipient),
+    }
+}
 
-    // All rows of a file decide the types, so that 12345 is text in a column that has 01234 in its last row.
-    let mut sample = Vec::new();
-    if source.can_be_read_twice() {
-        let mut count = 0;
+/// The result of the first pass over a file.
+struct Survey {
+    columns: Columns,
+    rows: u64,
+}
+
+fn read_file(
+    source: Source<'_>,
+    options: &CsvOptions,
+    recipient: &mut dyn Recipient,
+) -> Result<(), LoadError> {
+    let table = Table::open(source, options)?;
+    let can_lack_quoting = table.can_lack_quoting();
+
+    // The search for the separator sees only the start of a file, and the first stray quote can come later.
+    let mut options = options.clone();
+    let Survey { mut columns, rows } = match survey(table, &options) {
+        Err(error) if error.is_about_quote && can_lack_quoting => {
+            options.has_no_quoting = true;
+            recipient.note(table::NO_QUOTING_NOTE.to_owned());
+            survey(Table::open(source, &options)?, &options)?
+        }
+        result => result?,
+    };
+    let warnings = columns.decide()?;
+
+    if options.schema.is_some() {
+        let mut table = Table::open(source, &options)?;
         while let Some(row) = table.next()? {
-            survey.add(&row);
-            count += 1;
-        }
-        recipient.expect(count);
-        table = Table::open(source, options)?;
-    } else {
-        while sample.len() < SAMPLE_ROWS
-            && let Some(row) = table.next()?
-        {
-            survey.add(&row);
-            sample.push(row);
+            columns.check(&columns.entry(&row)?)?;
         }
     }
 
-    if sample.len() < SAMPLE_ROWS {
-        survey.refuse_total(options)?;
-    }
-    let columns = survey.decide(options, table.delimiter)?;
-    if table.header.has_title {
-        recipient.note(format!(
-            "The header is in line {}; the lines above it are left out.",
-            table.header.line
-        ));
-    }
-    recipient.note(columns.to_string());
-
-    let rest = std::iter::from_fn(|| table.next().transpose());
-    for row in sample.into_iter().map(Ok).chain(rest) {
-        let row = row?;
-        let entry = Entry { line: row.line, bytes: columns.object(&row)?.into_bytes() };
-        if !recipient.take(entry, !source.can_be_read_twice()) {
+    let mut table = Table::open(source, &options)?;
+    recipient.expect(rows);
+    introduce(&table, &columns, warnings, recipient);
+    while let Some(row) = table.next()? {
+        if !recipient.take(columns.entry(&row)?, false) {
             break;
         }
     }
     Ok(())
 }
 
-/// The rows below the header.
-struct Table<'s> {
-    rows: Rows<Box<dyn Read + 's>>,
-    delimiter: u8,
-    header: Header,
+/// All rows of a file decide the types, so that 12345 is text in a column that has 01234 in its last row.
+fn survey(mut table: Table<'_>, options: &CsvOptions) -> Result<Survey, LoadError> {
+    let mut columns = Columns::new(&table, options)?;
+    let mut rows = 0;
+    while let Some(row) = table.next()? {
+        columns.survey(&row);
+        rows += 1;
+    }
+    Ok(Survey { columns, rows })
 }
 
-impl<'s> Table<'s> {
-    fn open(source: Source<'s>, options: &CsvOptions) -> Result<Self, LoadError> {
-        let encoding = options.encoding.as_deref().map(encoding_named).transpose()?;
-        let mut input = decoded(source.open()?, encoding);
-        let mut sample = Vec::new();
-        input.by_ref().take(SAMPLE_BYTES).read_to_end(&mut sample)?;
-        refuse_other_formats(&sample)?;
+fn read_pipe(
+    mut table: Table<'_>,
+    options: &CsvOptions,
+    recipient: &mut dyn Recipient,
+) -> Result<(), LoadError> {
+    let mut columns = Columns::new(&table, options)?;
+    let mut sample = Vec::new();
+    while sample.len() < SAMPLE_ROWS
+        && let Some(row) = table.next()?
+    {
+        columns.survey(&row);
+        sample.push(row);
+    }
+    let warnings = columns.decide()?;
 
-        let is_whole = (sample.len() as u64) < SAMPLE_BYTES;
-        let (delimiter, header) = header::find(&sample, is_whole, options)?;
-        let input: Box<dyn Read> = Box::new(std::io::Cursor::new(sample).chain(input));
-        Ok(Self { rows: Rows::new(input, delimiter), delimiter, header })
+    let mut first_entries = Vec::new();
+    for row in sample {
+        let entry = columns.entry(&row)?;
+        columns.check(&entry)?;
+        first_entries.push(entry);
     }
 
-    /// The next row with a value. It has one cell for each column.
-    fn next(&mut self) -> Result<Option<Row>, LoadError> {
-        while let Some(row) = self.rows.next()? {
-            // Files that were joined repeat their header.
-            if row.line > self.header.line && !row.is_empty() && !self.header.is_repeated_by(&row) {
-                return self.header.fit(row).map(Some);
-            }
-        }
-        Ok(None)
+    introduce(&table, &columns, warnings, recipient);
+    if !first_entries.into_iter().all(|entry| recipient.take(entry, true)) {
+        return Ok(());
     }
-}
 
-fn encoding_named(name: &str) -> Result<&'static encoding_rs::Encoding, LoadError> {
-    encoding_rs::Encoding::for_label_no_replacement(name.as_bytes()).ok_or_else(|| {
-        LoadError::new(format!("the encoding {name} is unknown")).help(
-            "Examples are windows-1252, windows-1251, macintosh, shift_jis, gbk and utf-16le.",
-        )
-    })
-}
-
-fn refuse_other_formats(sample: &[u8]) -> Result<(), LoadError> {
-    let (cause, help) = match sample {
-        [b'P', b'K', 3, 4, ..] | [0xd0, 0xcf, 0x11, 0xe0, ..] => {
-            ("a workbook or a ZIP archive", "Save the sheet as CSV UTF-8.")
+    while let Some(row) = table.next()? {
+        columns.follow(&row)?.into_iter().for_each(|warning| recipient.warn(warning));
+        let entry = columns.entry(&row)?;
+        columns.check(&entry)?;
+        if !recipient.take(entry, true) {
+            break;
         }
-        [0x1f, 0x8b, ..] => ("compressed", "Unpack it with gunzip."),
-        _ if sample.contains(&0) => (
-            "binary, or UTF-16 without a byte order mark",
-            "For UTF-16, add `--encoding utf-16le`.",
-        ),
-        [b'{', ..] | [b'[', b'{' | b'\n' | b'\r', ..] => ("JSON", "`--input json` reads it."),
-        _ => return Ok(()),
-    };
-    Err(LoadError::new(format!("the input is not CSV, but {cause}")).help(help))
+    }
+    Ok(())
+}
+
+/// Says how the file is read.
+fn introduce(
+    table: &Table<'_>,
+    columns: &Columns,
+    warnings: Vec<String>,
+    recipient: &mut dyn Recipient,
+) {
+    table.notes().into_iter().chain(columns.notes()).for_each(|note| recipient.note(note));
+    warnings.into_iter().for_each(|warning| recipient.warn(warning));
 }

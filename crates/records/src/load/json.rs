@@ -143,7 +143,7 @@ impl Values<'_> {
             let bytes = compact(text).map_or_else(|| text.to_vec(), String::into_bytes);
 
             self.position.entry_bytes.set(0);
-            self.has_enough = !self.recipient.take(Entry { line, bytes }, true);
+            self.has_enough = !self.recipient.take(Entry::new(line, bytes), true);
             if self.has_enough {
                 break;
             }

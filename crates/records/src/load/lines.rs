@@ -44,7 +44,7 @@ pub(super) fn read(
     let mut source = BufReader::with_capacity(BUFFER_BYTES, start.chain(source));
     for line in 1.. {
         let Some(bytes) = read_line(&mut source, encoding)? else { break };
-        if !recipient.take(Entry { line, bytes }, !source.buffer().contains(&b'\n')) {
+        if !recipient.take(Entry::new(line, bytes), !source.buffer().contains(&b'\n')) {
             break;
         }
     }

@@ -4,7 +4,11 @@ use base64::{Engine as _, engine::general_purpose::STANDARD};
 use serde_json::{Value, json};
 
 use super::Browser;
-use crate::transactions::transact;
+use crate::{
+    program::{Directory, free_port},
+    records::keys::{COUNT_LIVE_KEYS, FILL_WITH_TWO_VERSIONS},
+    transactions::transact,
+};
 
 fn start(name: &str) -> Browser {
     let browser = Browser::start(name, &[]);
@@ -94,4 +98,79 @@ fn a_replay_copies_only_committed_records() {
     let replay = json!({"records": records(&[2, 0, 2]), "to_header": "origin"});
     assert_eq!(browser.change("POST", "/topics/t/replay", &replay)["topics"], json!(["u"]));
     assert_eq!(values(&browser, "/topics/u/records?order=oldest"), ["a", "c"]);
+}
+
+#[test]
+fn a_key_is_deleted_as_on_the_command_line() {
+    let registry = format!("schema.registry.listener=127.0.0.1:{}", free_port());
+    let browser = Browser::start("console-delete", &[&registry]);
+    let directory = Directory::new("console-delete-files");
+    let shell = |command: &str| browser.node.shell(command, &directory.0).text;
+    shell(FILL_WITH_TWO_VERSIONS);
+
+    let plan = browser.change(
+        "POST",
+        "/topics/t/records",
+        &json!({"key": "k1", "value": null, "dry_run": true}),
+    );
+    assert!(plan["effect"].as_str().unwrap().starts_with("Writes 2 tombstones to t-"), "{plan}");
+    assert_eq!(
+        browser.change("POST", "/topics/t/records", &json!({"key": "k1", "value": null}))["records"],
+        2
+    );
+
+    let row = &browser.get("/topics/t/records?key=k2")["rows"][0];
+    let original = json!({"partition": row["partition"], "offset": row["offset"], "key": true, "value": false, "headers": false});
+    assert_eq!(
+        browser.change("POST", "/topics/t/records", &json!({"value": null, "copy_of": original}))["records"],
+        2
+    );
+
+    let unknown = json!({"key": "eve", "value": null, "key_schema": "latest"});
+    assert_eq!(browser.send("POST", "/topics/t/records", &unknown).status, 404);
+    assert_eq!(shell(COUNT_LIVE_KEYS), "13 17\n");
+
+    let correction =
+        json!({"key": "k3", "value": "", "key_schema": "latest", "detect_partitioner": true});
+    browser.change("POST", "/topics/t/records", &correction);
+    assert_eq!(shell(COUNT_LIVE_KEYS), "13 17\n");
+}
+
+#[test]
+fn the_formats_of_serializers_apply_to_searches_and_writes() {
+    let browser = start("console-formats");
+    for (key, value) in [("42", "7"), ("43", "900")] {
+        let record =
+            json!({"key": key, "value": value, "key_format": "long", "value_format": "int"});
+        browser.change("POST", "/topics/t/records", &record);
+    }
+    let file = json!({"base64": STANDARD.encode("id,n\n44,1\n"), "input": "csv", "key_field": "id", "skip": ["id"], "key_format": "long"});
+    assert_eq!(browser.change("POST", "/topics/t/load", &file)["preview"], json!([r#"{"n":1}"#]));
+
+    let found = |query: &str| {
+        let rows = browser
+            .get(&format!("/topics/t/records?key_format=long&value_format=int&{query}"))["rows"]
+            .clone();
+        assert_eq!(rows.as_array().unwrap().len(), 1, "{query}");
+        rows[0]["value"].clone()
+    };
+    assert_eq!(found("key=42")["text"], "\0\0\0\u{7}");
+    assert_eq!(found("key=42")["formatted"]["text"], "7");
+    assert_eq!(found("text=90")["formatted"]["text"], "900");
+    assert_eq!(found("filter=.key==43")["formatted"]["text"], "900");
+    assert_eq!(found("key=44")["formatted"]["error"], "the format int has 4 bytes, but it has 7");
+
+    let misfit = json!({"value": "x", "value_format": "long"});
+    assert_eq!(browser.send("POST", "/topics/t/records", &misfit).status, 400);
+}
+
+#[test]
+fn a_row_has_the_payload_behind_a_long_schema() {
+    let browser = start("console-envelope");
+    let value = format!(r#"{{"schema":{{"doc":"{}"}},"payload":{{"op":"c"}}}}"#, "x".repeat(9_000));
+    browser.change("POST", "/topics/t/records", &json!({"value": value, "partition": 0}));
+
+    let listed = &browser.get("/topics/t/records")["rows"][0]["value"];
+    assert_eq!((&listed["payload"], &listed["shortened"]), (&json!(r#"{"op":"c"}"#), &json!(true)));
+    assert_eq!(browser.get("/topics/t/records/0/0")["value"]["payload"], r#"{"op":"c"}"#);
 }

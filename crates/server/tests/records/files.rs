@@ -81,8 +81,72 @@ fn exported_text_is_no_formula() {
 }
 
 #[test]
-fn a_late_row_of_a_pipe_does_not_guess_its_decimal_mark() {
-    let shell =
-        with_file("late-mark", "c.csv", &format!("id;kg\n{}2;1,500\n", "1;5\n".repeat(1000)));
-    shell.expect("chronik produce t --input csv < c.csv", 9, "line 1002: 1,500 in the column kg");
+fn a_redirected_file_is_a_file_and_a_pipe_stops_at_the_same_row() {
+    let rows = format!("id;kg\n{}", "1;5\n".repeat(1500));
+    let shell = with_file("late-row", "c.csv", &rows);
+
+    for (last, error) in
+        [("2;1,500", "line 1502: 1,500 in the column kg"), ("Total;9", "line 1502: the last row")]
+    {
+        shell.run(&format!("(cat c.csv; echo '{last}') > late.csv"));
+        shell.expect("chronik produce new --input csv --file late.csv", 1, error);
+        shell.expect("chronik produce new --input csv < late.csv", 1, error);
+        let piped = shell.expect("cat late.csv | chronik produce piped --input csv", 9, error);
+        assert!(piped.contains("Produced 1,500 records"), "{piped}");
+    }
+    shell.expect("chronik topic describe new", 8, "");
+
+    shell.run("(echo title; cat c.csv; echo '007;1') > late.csv");
+    shell.expect(
+        "cat late.csv | chronik produce piped --input csv",
+        0,
+        "Warning: line 1503: 007 in the column id stays text",
+    );
+    let rest = shell.run("(read title; chronik produce t --input csv -q; cat) < late.csv");
+    assert!(!rest.contains("007"), "{rest}");
+    assert_eq!(shell.run("chronik consume t --from start -n 1"), "{\"id\":\"1\",\"kg\":5}\n");
+}
+
+#[test]
+fn the_printed_options_load_a_spreadsheet_and_its_export_loads_again() {
+    let shell = with_file("csv-options", "c.csv", "id;name;day\n7;Ann;2026-01-30\n8;=Bob;46053\n");
+    let schema = r#"{"type":"record","name":"C","fields":[{"name":"name","type":"string"},{"name":"day","type":{"type":"int","logicalType":"date"}}]}"#;
+    shell.run(&format!("echo '{schema}' > c.avsc && chronik schema register t-value c.avsc"));
+
+    let load = "chronik produce t --file c.csv --input csv --schema latest --key-from .id";
+    shell.expect(load, 1, "`--skip id`");
+    shell.expect(
+        &format!("{load} --skip id"),
+        1,
+        "With `--time-format day=excel`, it is 2026-01-31.",
+    );
+    shell.expect(
+        &format!("{load} --skip id --time-format day=excel"),
+        0,
+        "Produced 2 records: t-0 offsets 0 to 1",
+    );
+
+    shell.run("chronik consume t --all -f csv > export.csv");
+    shell.run("chronik produce u --input csv --schema latest --subject t-value --key-from ._kafka_key < export.csv");
+    let expected = "7 {\"name\":\"Ann\",\"day\":\"2026-01-30\"}\n8 {\"name\":\"=Bob\",\"day\":\"2026-01-31\"}\n";
+    for topic in ["t", "u"] {
+        assert_eq!(shell.run(&format!(r"chronik consume {topic} --all -f '%k %s\n'")), expected);
+    }
+}
+
+#[test]
+fn a_dry_run_plans_the_topic_that_the_real_run_creates() {
+    let shell = Shell::start("dry-creation", &["num.partitions=3"]);
+    shell.expect(
+        "chronik produce t -p 2 x --dry-run",
+        0,
+        "Would create topic t with 3 partitions.",
+    );
+    shell.expect("chronik produce t -p 3 x --dry-run", 8, "partition 3 does not exist");
+    shell.expect("chronik produce t -k a --tombstone --dry-run", 0, "Would produce 1 record to t.");
+    shell.expect("chronik produce 'a b' x --dry-run", 1, "topic a b");
+    shell.expect("chronik topic describe t", 8, "");
+
+    let strict = Shell::start("dry-no-creation", &["auto.create.topics.enable=false"]);
+    strict.expect("chronik produce t x --dry-run", 8, "does not exist");
 }

@@ -66,10 +66,11 @@ fn a_tombstone_reaches_the_partition_of_its_key() {
     let line = r#"echo '{"key": "1", "value": null}' | chronik produce t --json -q"#;
     shell.expect(line, 0, "can miss the partition that has its key");
     shell.run("chronik topic alter t -p 7 --yes");
+    let partition = 0x83dc_efb7_u32 % 6;
     shell.expect(
-        "chronik produce t -k 1 --tombstone -q",
+        "chronik produce t -k 1 --tombstone",
         0,
-        "can miss the partition that has its key",
+        &format!("Produced 1 record: t-{partition} "),
     );
 }
 

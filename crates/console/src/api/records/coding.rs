@@ -1,8 +1,9 @@
-//! Keys and values with schemas: decoded for the pages, and encoded for new records.
+//! Keys and values with schemas or formats: decoded for the pages, and encoded for new records.
 
 use std::time::Duration;
 
 use chronik_client::{ConsumedRecord, Record};
+use chronik_records::formats::{Format, Formats};
 use chronik_registry_client::{Decoded, Decoder, Encoder, Part, Version};
 use chronik_schema::framing::SchemaId;
 use serde::Serialize;
@@ -25,6 +26,46 @@ pub(crate) struct Decoding {
     json: Option<String>,
     shortened: bool,
     error: Option<String>,
+}
+
+/// A key or value in the format that the request names: its text, or the reason why it has none.
+#[derive(Debug, Serialize, PartialEq, ToSchema)]
+#[cfg_attr(test, derive(ts_rs::TS))]
+pub(crate) struct Formatted {
+    format: String,
+    text: Option<String>,
+    error: Option<String>,
+}
+
+impl Formatted {
+    /// Decodes contents of at most `max` bytes.
+    pub(super) fn new(format: Format, bytes: &[u8], max: usize) -> Self {
+        let decoded = match bytes.len() > max {
+            true => Err(format!("it has more than {} KiB", max >> 10)),
+            false => format.decode(bytes),
+        };
+        Self { format: format.to_string(), text: decoded.clone().ok(), error: decoded.err() }
+    }
+}
+
+/// The formats with these names of a request.
+pub(super) fn formats_named(key: Option<&str>, value: Option<&str>) -> Result<Formats> {
+    let parse = |part: Part, name: Option<&str>| {
+        let format = name.filter(|name| !name.is_empty()).map(str::parse).transpose();
+        format.map_err(|reason| ApiError::invalid(format!("`{}_format`: {reason}", part.name())))
+    };
+    Ok(Formats { key: parse(Part::Key, key)?, value: parse(Part::Value, value)? })
+}
+
+/// Refuses a part that has both a format and a schema.
+pub(super) fn check_one_encoding(formats: Formats, part: Part, schema: Option<&str>) -> Result<()> {
+    if formats.of(part).is_some() && schema.is_some() {
+        let name = part.name();
+        return Err(ApiError::invalid(format!(
+            "send `{name}_format` or `{name}_schema`, not both"
+        )));
+    }
+    Ok(())
 }
 
 /// Decodes contents of at most `max` bytes, and shortens the JSON to that size.

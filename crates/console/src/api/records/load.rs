@@ -6,7 +6,8 @@ use bytes::Bytes;
 use chronik_admin::{extent, units::plural};
 use chronik_client::Record;
 use chronik_records::{
-    load::{self, CsvOptions, Entry, Layout, LoadError, Recipient, Source},
+    formats::Formats,
+    load::{self, CsvOptions, DecimalMark, Entry, Layout, LoadError, Recipient, Source},
     placement::{self, Detection},
     select::shortened,
     write::Target,
@@ -18,7 +19,7 @@ use utoipa::ToSchema;
 use utoipa_axum::{router::OpenApiRouter, routes};
 
 use super::{
-    coding::PartEncoder,
+    coding::{self, PartEncoder},
     produce::{NewHeader, write},
 };
 use crate::{
@@ -43,6 +44,11 @@ struct File {
     input: Input,
     /// The encoding of CSV without a byte order mark; UTF-8 by default.
     encoding: Option<String>,
+    /// The character before the fraction of a number in CSV; detected by default.
+    decimal_mark: Option<Mark>,
+    /// The columns of CSV that the values do not get. `key_field` can be one of them.
+    #[serde(default)]
+    skip: Vec<String>,
     /// The field of each JSON object, or the column, that has its key. It replaces `key`.
     key_field: Option<String>,
     key: Option<String>,
@@ -55,6 +61,18 @@ struct File {
     value_schema: Option<String>,
     /// The Protobuf message of the values; by default the first one.
     message: Option<String>,
+    /// Writes each key in a format of Kafka's serializers, such as `long`.
+    key_format: Option<String>,
+    /// The same for each value.
+    value_format: Option<String>,
+}
+
+#[derive(Clone, Copy, Debug, Deserialize, ToSchema)]
+#[serde(rename_all = "snake_case")]
+#[schema(as = DecimalMark)]
+enum Mark {
+    Point,
+    Comma,
 }
 
 /// What becomes a record, as in `chronik produce --input`.
@@ -99,15 +117,28 @@ async fn load_file(
         .decode(&file.base64)
         .map_err(|error| ApiError::invalid(format!("invalid base64: {error}")))?;
 
+    let formats = coding::formats_named(file.key_format.as_deref(), file.value_format.as_deref())?;
+    coding::check_one_encoding(formats, Part::Key, file.key_schema.as_deref())?;
+    coding::check_one_encoding(formats, Part::Value, file.value_schema.as_deref())?;
+
     let mut encoders = Vec::new();
-    let mut options = CsvOptions { encoding: file.encoding, ..CsvOptions::default() };
+    let decimal_mark = file.decimal_mark.map(|mark| match mark {
+        Mark::Point => DecimalMark::Point,
+        Mark::Comma => DecimalMark::Comma,
+    });
+    let mut options = CsvOptions {
+        encoding: file.encoding,
+        decimal_mark,
+        skipped_columns: file.skip,
+        ..CsvOptions::default()
+    };
     if let Some(schema) = &file.key_schema {
         encoders.push(PartEncoder::find(&view, &topic, Part::Key, schema, None).await?);
     }
     if let Some(schema) = &file.value_schema {
         let of_values =
             PartEncoder::find(&view, &topic, Part::Value, schema, file.message.as_deref()).await?;
-        options.fields = load::SchemaFields::of(&of_values.encoder);
+        options.schema = Some(of_values.encoder.clone());
         encoders.push(of_values);
     }
     let layout = layout_of(file.input, options)?;
@@ -119,9 +150,11 @@ async fn load_file(
         headers: file.headers.into_iter().map(Into::into).collect(),
     };
     let collector =
-        Collector { common, key_field: file.key_field, encoders, ..Collector::default() };
+        Collector { common, key_field: file.key_field, formats, encoders, ..Collector::default() };
     let _permit = view.searches.acquire().await;
     let collected = chronik_env::blocking(move || collector.collect(&bytes, &layout)).await?;
+
+    intent.warnings.extend(collected.warnings);
 
     // A file often corrects the keys of other clients.
     let partitions = extent::partitions(&found);
@@ -153,9 +186,12 @@ async fn load_file(
 
 fn layout_of(input: Input, options: CsvOptions) -> Result<Layout> {
     Ok(match input {
-        Input::Csv => Layout::Csv(options),
+        Input::Csv => Layout::Csv(Box::new(options)),
         _ if options.encoding.is_some() => {
             return Err(ApiError::invalid("`encoding` needs the input `csv`"));
+        }
+        _ if options.decimal_mark.is_some() || !options.skipped_columns.is_empty() => {
+            return Err(ApiError::invalid("`decimal_mark` and `skip` need the input `csv`"));
         }
         Input::Lines => Layout::Lines,
         Input::Json => Layout::Json,
@@ -170,12 +206,14 @@ struct Collector {
     /// The parts that all records have.
     common: Record,
     key_field: Option<String>,
+    formats: Formats,
     encoders: Vec<PartEncoder>,
 
     records: Vec<Record>,
     bytes: usize,
     preview: Vec<String>,
     notes: Vec<String>,
+    warnings: Vec<String>,
     failure: Option<ApiError>,
 }
 
@@ -183,18 +221,14 @@ impl Collector {
     fn collect(mut self, bytes: &[u8], layout: &Layout) -> Result<Self> {
         load::read(Source::Bytes(bytes), layout, &mut self).map_err(
             |LoadError { message, help, .. }| {
-                let error = ApiError::invalid(message);
-                let hint = help.map(|help| match help.contains("`--") {
-                    true => format!("{help} These are options of the command line."),
-                    false => help,
-                });
-                hint.into_iter().fold(error, ApiError::hint)
+                let hint = help.map(with_options_explained);
+                hint.into_iter().fold(ApiError::invalid(message), ApiError::hint)
             },
         )?;
         self.failure.take().map_or(Ok(self), Err)
     }
 
-    fn add(&mut self, Entry { line, bytes }: Entry) -> Result<()> {
+    fn add(&mut self, Entry { line, bytes, whole_row }: Entry) -> Result<()> {
         let invalid = |cause: String| ApiError::invalid(format!("line {line}: {cause}"));
         if self.preview.len() < PREVIEW_RECORDS {
             self.preview.push(shortened(&String::from_utf8_lossy(&bytes)));
@@ -203,11 +237,12 @@ impl Collector {
         let mut record = self.common.clone();
         if let Some(name) = &self.key_field {
             record.key = Some(
-                field_of(&bytes, name)
+                field_of(whole_row.as_ref().unwrap_or(&bytes), name)
                     .ok_or_else(|| invalid(format!("{name} has no value for the key")))?,
             );
         }
         record.value = Some(bytes.into());
+        self.formats.encode(&mut record).map_err(invalid)?;
         for encoder in &self.encoders {
             encoder.encode(&mut record).map_err(invalid)?;
         }
@@ -234,6 +269,18 @@ impl Recipient for Collector {
 
     fn note(&mut self, text: String) {
         self.notes.push(text);
+    }
+
+    fn warn(&mut self, text: String) {
+        self.warnings.push(with_options_explained(text));
+    }
+}
+
+/// A remedy that the console shares with the command line.
+pub(super) fn with_options_explained(help: String) -> String {
+    match help.contains("`--") {
+        true => format!("{help} These are options of the command line."),
+        false => help,
     }
 }
 

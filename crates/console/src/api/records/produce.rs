@@ -3,29 +3,39 @@
 use std::collections::BTreeSet;
 
 use axum::{Extension, Json, extract::Path};
-use chronik_admin::{extent, lookup::Unchecked, retention};
-use chronik_client::{Client, PartitionName, Producer, ProducerOptions, Record, RecordHeader};
+use chronik_admin::{lookup::Unchecked, retention, units::plural};
+use chronik_client::{
+    Client, ConsumedRecord, PartitionName, Producer, ProducerOptions, Record, RecordHeader,
+};
 use chronik_protocol::compression::CompressionType;
 use chronik_records::{
+    formats::Formats,
     placement::{self, Detection},
-    write::{Target, Writer, Written},
+    tombstones::{Deletion, KeyEncoding, Rules},
+    write::{Target, TopicPartitions, Writer, Written},
 };
-use chronik_registry_client as registry_client;
+use chronik_registry_client::Part;
 use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
 use utoipa_axum::{router::OpenApiRouter, routes};
 
-use super::{check_copy_size, coding::PartEncoder, read_one};
+use super::{
+    check_copy_size,
+    coding::{self, PartEncoder},
+    delete, read_one,
+};
 use crate::{
     api::{Caller, Change, Done, Intent, topics},
     failure::{ApiError, Result},
     search,
+    view::View,
 };
 
 #[derive(Debug, Deserialize, ToSchema)]
 struct NewRecord {
     partition: Option<i32>,
     key: Option<String>,
+    /// `null` deletes the key from a compacted topic.
     value: Option<String>,
     #[serde(default)]
     headers: Vec<NewHeader>,
@@ -36,6 +46,31 @@ struct NewRecord {
     value_schema: Option<String>,
     /// The Protobuf message of the value; by default the first one.
     message: Option<String>,
+    /// Writes `key` in a format of Kafka's serializers, such as `long`.
+    key_format: Option<String>,
+    /// The same for `value`.
+    value_format: Option<String>,
+    /// Places the key by the partitioner that the stored keys show, and not by that of Java. A tombstone always does so.
+    #[serde(default)]
+    detect_partitioner: bool,
+}
+
+impl NewRecord {
+    fn key_encoding(&self, formats: Formats) -> KeyEncoding {
+        match (self.key_schema.as_deref(), formats.key) {
+            (Some("latest"), _) => KeyEncoding::LatestSchema,
+            (Some(_), _) => KeyEncoding::CertainSchema,
+            (None, Some(_)) => KeyEncoding::Format,
+            (None, None) => KeyEncoding::Unnamed,
+        }
+    }
+
+    fn copies(&self, part: Part) -> bool {
+        self.copy_of.as_ref().is_some_and(|original| match part {
+            Part::Key => original.key,
+            Part::Value => original.value,
+        })
+    }
 }
 
 /// A record of the same topic. Its headers replace those of the request. With the same key, the copy has the same partition.
@@ -47,6 +82,8 @@ struct Original {
     key: bool,
     /// Whether its value replaces that of the request.
     value: bool,
+    /// With `false`, only a header with the schema of a copied key is kept.
+    headers: Option<bool>,
 }
 
 #[derive(Debug, Deserialize, ToSchema)]
@@ -67,6 +104,8 @@ impl From<NewHeader> for RecordHeader {
 pub(crate) struct Produced {
     partition: i32,
     offset: Option<i64>,
+    /// More than 1 for a key that needs several tombstones; the position is then that of the first.
+    records: usize,
     #[serde(flatten)]
     done: Done,
 }
@@ -83,9 +122,9 @@ pub(super) fn routes() -> OpenApiRouter {
 async fn produce(
     Extension(view): Caller,
     Path(topic): Path<String>,
-    Change(mut intent, new): Change<NewRecord>,
+    Change(mut intent, mut new): Change<NewRecord>,
 ) -> Result<Json<Produced>> {
-    if !new.copy_of.as_ref().is_some_and(|original| original.value) {
+    if !new.copies(Part::Value) {
         intent.refuse_unknown_without(
             "value",
             "the record would have no `value`, and delete its key",
@@ -94,63 +133,107 @@ async fn produce(
     let client = view.client().await?;
     let target = topics::find(client, &topic).await?;
 
-    let mut record = Record {
-        timestamp: view.env().clock.wall(),
-        key: new.key.map(Into::into),
-        value: new.value.map(Into::into),
-        headers: new.headers.into_iter().map(Into::into).collect(),
+    let formats = coding::formats_named(new.key_format.as_deref(), new.value_format.as_deref())?;
+    let source = match &new.copy_of {
+        Some(original) => {
+            let partition = PartitionName::new(topic.clone(), original.partition);
+            Some(read_one(&view, &partition, original.offset).await?)
+        }
+        None => None,
     };
-
-    let copied = new.copy_of.as_ref().map_or([false; 2], |original| [original.key, original.value]);
-    let mut source = None;
-    if let Some(original) = new.copy_of {
-        let partition = PartitionName::new(topic.clone(), original.partition);
-        let found = read_one(&view, &partition, original.offset).await?;
-        check_copy_size(&found)?;
-        record.headers.clone_from(&found.record.headers);
-        if original.key {
-            record.key.clone_from(&found.record.key);
-        }
-        if original.value {
-            record.value.clone_from(&found.record.value);
-        }
-        source = Some(found);
-    }
-
-    let encoded = [
-        (registry_client::Part::Key, new.key_schema, None),
-        (registry_client::Part::Value, new.value_schema, new.message),
-    ];
-    for ((part, schema, message), is_copied) in encoded.into_iter().zip(copied) {
-        if let Some(schema) = schema.filter(|_| !is_copied && part.of(&record).is_some()) {
-            let encoder =
-                PartEncoder::find(&view, &topic, part, &schema, message.as_deref()).await?;
-            encoder.encode(&mut record).map_err(ApiError::invalid)?;
-        }
-    }
+    let record = build(&view, &topic, &mut new, formats, source.as_ref()).await?;
+    let chosen = new.partition.map(|index| topics::find_partition(&target, index)).transpose()?;
 
     // Clients differ in their hash of keys, so only the original knows the partition that has the other records of its key.
     let same_key = source.filter(|source| source.record.key == record.key);
-    let chosen = new.partition.or(same_key.map(|source| source.partition.partition));
-    let partitions = extent::partitions(&target);
-    let detection = match (chosen, &record.key, &record.value) {
-        (None, Some(_), None) => placement::detect(client, &partitions).await,
-        _ => Detection::NoKeys,
-    };
-    intent.warnings.extend(detection.warning(&topic));
-    let partition = match chosen {
-        Some(index) => topics::find_partition(&target, index)?,
-        None => {
-            let mut target = Target::new(view.env(), partitions, detection.hash());
-            target.partition(&record, None).map_err(ApiError::invalid)?.clone()
+    let is_deletion = record.key.is_some() && record.value.is_none() && !new.copies(Part::Value);
+    let partitions = TopicPartitions::of(&target);
+    let records = match (same_key, chosen) {
+        (Some(_), Some(partition)) => vec![(partition, record)],
+        (Some(original), None) if is_deletion => {
+            delete::of_record(&view, &mut intent, &partitions, &original, record).await
+        }
+        (Some(original), None) => vec![(original.partition, record)],
+        (None, _) if is_deletion => {
+            let rules =
+                Rules { encoding: new.key_encoding(formats), partition: new.partition, hash: None };
+            let deletion = Deletion { text: new.key.unwrap_or_default().into(), record };
+            delete::of_text(&view, &mut intent, &partitions, rules, deletion).await?
+        }
+        (None, Some(partition)) => vec![(partition, record)],
+        (None, None) => {
+            let detects =
+                record.key.is_some() && (new.detect_partitioner || record.value.is_none());
+            let detection = if detects {
+                placement::detect(client, partitions.all()).await
+            } else {
+                Detection::NoKeys
+            };
+            intent.warnings.extend(detection.warning(&topic));
+
+            let mut target = Target::new(view.env(), partitions.all().to_vec(), detection.hash());
+            vec![(target.partition(&record, None).map_err(ApiError::invalid)?.clone(), record)]
         }
     };
 
-    let index = partition.partition;
-    let written = write(client, &mut intent, vec![(partition, record)]).await?;
+    let places = BTreeSet::from_iter(records.iter().map(|(partition, _)| partition.clone()));
+    let written = write(client, &mut intent, records).await?;
+    let done = match is_deletion && intent.is_dry_run {
+        true => {
+            let names = Vec::from_iter(places.iter().map(ToString::to_string)).join(", ");
+            intent.planned(format!("Writes {} to {names}.", plural(written.records, "tombstone")))
+        }
+        false => intent.done(),
+    };
+
+    let partition = places.first().map_or(0, |first| first.partition);
     let offset =
         written.offsets.values().next().map(|span| span.first).filter(|offset| *offset >= 0);
-    Ok(Json(Produced { partition: index, offset, done: intent.done() }))
+    Ok(Json(Produced { partition, offset, records: written.records, done }))
+}
+
+/// The record of a request, with the copied parts of `source`. Its other parts are encoded.
+async fn build(
+    view: &View,
+    topic: &str,
+    new: &mut NewRecord,
+    formats: Formats,
+    source: Option<&ConsumedRecord>,
+) -> Result<Record> {
+    let mut record = Record {
+        timestamp: view.env().clock.wall(),
+        key: new.key.clone().map(Into::into),
+        value: new.value.take().map(Into::into),
+        headers: new.headers.drain(..).map(Into::into).collect(),
+    };
+    if let Some(source) = source {
+        check_copy_size(source)?;
+        let mut copied = source.record.headers.clone();
+        if new.copy_of.as_ref().is_some_and(|original| original.headers == Some(false)) {
+            copied.retain(|header| {
+                new.copies(Part::Key) && header.key == Part::Key.header().as_bytes()
+            });
+            copied.append(&mut record.headers);
+        }
+        record.headers = copied;
+    }
+
+    let unless_copied = |part| formats.of(part).filter(|_| !new.copies(part));
+    let typed = Formats { key: unless_copied(Part::Key), value: unless_copied(Part::Value) };
+    typed.encode(&mut record).map_err(ApiError::invalid)?;
+
+    for (part, schema, message) in
+        [(Part::Key, &new.key_schema, &None), (Part::Value, &new.value_schema, &new.message)]
+    {
+        coding::check_one_encoding(formats, part, schema.as_deref())?;
+        if let Some(source) = source.filter(|_| new.copies(part)) {
+            *part.of_mut(&mut record) = part.of(&source.record).cloned();
+        } else if let Some(schema) = schema.as_ref().filter(|_| part.of(&record).is_some()) {
+            let encoder = PartEncoder::find(view, topic, part, schema, message.as_deref()).await?;
+            encoder.encode(&mut record).map_err(ApiError::invalid)?;
+        }
+    }
+    Ok(record)
 }
 
 /// Writes records, or checks them in a dry run.

@@ -15,6 +15,11 @@ const INPUTS = [
   ["lines", "Text: each line"],
   ["whole", "The whole file is one record"],
 ];
+const DECIMAL_MARKS = [
+  ["", "Detected"],
+  ["point", "Point, as in 1,234.5"],
+  ["comma", "Comma, as in 1.234,5"],
+];
 /** @type {Record<string, string | undefined>} */
 const BY_EXTENSION = {
   csv: "csv",
@@ -34,6 +39,8 @@ export function useFile() {
   const [input, setInput] = useState("whole");
   const [keyText, setKeyText] = useState("");
   const [encodingText, setEncodingText] = useState("");
+  const [markText, setMarkText] = useState("");
+  const [skipText, setSkipText] = useState("");
 
   const choose = async (/** @type {File | undefined} */ file) => {
     setInput(BY_EXTENSION[file?.name.split(".").pop()?.toLowerCase() ?? ""] ?? "whole");
@@ -41,6 +48,8 @@ export function useFile() {
   };
   const keyField = chosen && input !== "lines" && keyText !== "" ? keyText : null;
   const encoding = input === "csv" && encodingText !== "" ? encodingText : null;
+  const mark = input === "csv" && markText !== "" ? markText : null;
+  const skip = (input === "csv" ? skipText.split(",") : []).map((name) => name.trim()).filter((name) => name !== "");
 
   const picker = el("input", { type: "file", onChange: (event) => choose(event.currentTarget.files?.[0]) });
   const options = [
@@ -59,6 +68,14 @@ export function useFile() {
         change: setEncodingText,
         input: { placeholder: "UTF-8" },
       }),
+    input === "csv" && use(Select, { label: "Decimal mark", value: markText, options: DECIMAL_MARKS, change: setMarkText }),
+    input === "csv" &&
+      use(Field, {
+        label: "Skipped columns",
+        value: skipText,
+        change: setSkipText,
+        input: { class: "code", placeholder: "index, note" },
+      }),
   ];
   return {
     isChosen: chosen !== null,
@@ -66,11 +83,13 @@ export function useFile() {
     fields:
       chosen === null || chosen.base64 === null
         ? null
-        : { base64: chosen.base64, input, encoding, key_field: keyField },
+        : { base64: chosen.base64, input, encoding, decimal_mark: mark, skip, key_field: keyField },
     words: [
       ...["--file", chosen?.name ?? "", "--input", input],
       ...(keyField === null ? [] : ["--key-from", `.[${JSON.stringify(keyField)}]`]),
       ...(encoding === null ? [] : ["--encoding", encoding]),
+      ...(mark === null ? [] : ["--decimal-mark", mark]),
+      ...skip.flatMap((name) => ["--skip", name]),
     ],
     controls: [
       el("label", { class: "field" }, el("span", null, "File"), picker),

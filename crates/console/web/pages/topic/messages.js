@@ -5,6 +5,7 @@ import { get } from "../../lib/api.js";
 import { command } from "../../lib/command.js";
 import { useLive, useOnce } from "../../lib/data.js";
 import { el, use } from "../../lib/element.js";
+import { FORMATS, formatWords } from "../../lib/formats.js";
 import { navigate, place } from "../../lib/location.js";
 import { parsePosition } from "../../lib/position.js";
 import { jsonLines } from "../../lib/records.js";
@@ -37,7 +38,10 @@ const TRANSACTION_MARKS = {
 
 /**
  * The state of the page, which its URL contains.
- * @typedef {{ partition: number | null, at: string, to: string, text: string, filter: string, oldest: boolean, follow: boolean, open: string | null }} View
+ * @typedef {{
+ *   partition: number | null, at: string, to: string, text: string, filter: string, oldest: boolean, follow: boolean, open: string | null,
+ *   formats: import("../../lib/formats.js").Formats
+ * }} View
  */
 
 /** @param {{ detail: import("../../api").TopicDetail, partition: number | null, offset: number | null }} properties */
@@ -48,6 +52,7 @@ export function Messages({ detail: { topic, partition_count: partitions }, parti
   const end = useMemo(() => parseTime(view.to.trim()), [view.to]);
   const request = withQuery(`${path("topics", topic)}/records`, {
     ...{ partition, from, to_ms: end, key, text: view.text, filter: view.filter },
+    ...view.formats,
     order: view.oldest ? "oldest" : "newest",
     limit: PART,
   });
@@ -82,7 +87,7 @@ export function Messages({ detail: { topic, partition_count: partitions }, parti
             columns: [...columnsOf(view.open, toggle), ...(writable.value ? [selection.column] : [])],
             rows,
             id: idOf,
-            detail: record && { id: idOf(record), content: use(Record, { key: idOf(record), topic, row: record }) },
+            detail: record && { id: idOf(record), content: use(Record, { key: idOf(record), topic, row: record, formats: view.formats }) },
           }),
       !filtered && el("div", { class: "toolbar" }, more.button),
     ]),
@@ -147,13 +152,14 @@ function viewOf(query, partition, offset) {
     filter: query.get("filter") ?? "",
     oldest: query.get("order") === "oldest",
     follow: query.has("follow"),
+    formats: { key_format: query.get("key_format") ?? "", value_format: query.get("value_format") ?? "" },
     open: query.get("open") ?? (offset === null ? null : `${partition}:${offset}`),
   };
 }
 
 /** @param {string} topic @param {View} view */
-function urlOf(topic, { partition, at, to, text, filter, oldest, follow, open }) {
-  const parameters = { at, to, text, filter, order: oldest && "oldest", follow: follow && 1, open };
+function urlOf(topic, { partition, at, to, text, filter, oldest, follow, open, formats }) {
+  const parameters = { at, to, text, filter, ...formats, order: oldest && "oldest", follow: follow && 1, open };
   return withQuery(path("topics", topic, partition ?? "messages"), parameters);
 }
 
@@ -161,12 +167,13 @@ function urlOf(topic, { partition, at, to, text, filter, oldest, follow, open })
  * The same selection with the command line.
  * @param {string} topic @param {View} view @param {import("../../lib/position.js").Position} position @param {number | null} end
  */
-function equivalentOf(topic, { partition, text, filter }, { from, key }, end) {
+function equivalentOf(topic, { partition, text, filter, formats }, { from, key }, end) {
   const to = end === null ? null : new Date(end).toJSON();
   const start = from?.startsWith("@") ? new Date(Number(from.slice(1))).toISOString() : from;
   const pattern = text === "" ? null : `(?i)${text.replace(/[\\^$.*+?()[\]{}|]/g, "\\$&")}`;
   const options = { "-p": partition, "--from": start, "--to": to, "--key": key, "--grep": pattern, "--filter": filter || null };
-  return command("consume", topic, ...Object.entries(options).flatMap(([name, value]) => (value === null ? [] : [name, value])));
+  const words = Object.entries(options).flatMap(([name, value]) => (value === null ? [] : [name, value]));
+  return command("consume", topic, ...words, ...formatWords(formats));
 }
 
 /** @param {RecordRow} row */
@@ -337,7 +344,18 @@ function Toolbar({ view, change, partitions, equivalent }) {
       value: filter,
       change: (text) => change({ filter: text, open: null }),
     }),
+    formatSelect("Key", view.formats.key_format, (key_format) => change({ formats: { ...view.formats, key_format } })),
+    formatSelect("Value", view.formats.value_format, (value_format) => change({ formats: { ...view.formats, value_format } })),
     el("button", { "aria-pressed": follow, onClick: () => change({ follow: !follow, oldest: false, at: "", to: "" }) }, "Follow"),
     use(CopyButton, { text: equivalent, label: "Copy command" }),
+  );
+}
+
+/** @param {string} part @param {string} value @param {(format: string) => void} change */
+function formatSelect(part, value, change) {
+  return el(
+    "select",
+    { "aria-label": `${part} format`, value, onChange: (event) => change(event.currentTarget.value) },
+    [["", "Auto"], ...FORMATS].map(([name, title]) => el("option", { key: name, value: name }, `${part}: ${title}`)),
   );
 }

@@ -1,323 +1,450 @@
-//! The types of the columns, and the JSON object of a row.
+//! The columns of a file with their types, and the JSON object of a row.
 
-use std::fmt;
+use std::collections::BTreeMap;
 
-use chronik_schema::json::{compact, write_string};
+use chronik_admin::command_line::quote;
+use chronik_registry_client::Encoder;
+use chronik_schema::{
+    fields::{Field, FieldKind, TimeField, TimeUnit},
+    json::write_string,
+};
 
 use super::{
-    CsvOptions,
-    header::Header,
-    number::{self, DecimalMark},
+    CsvOptions, cell,
+    evidence::{Ambiguous, Convention, Evidence, Reading},
+    number::DecimalMark,
     rows::Row,
-    schema_fields::{Field, Kind},
+    table::Table,
+    time::{self, TimeError, TimeFormat, TimeRules},
 };
-use crate::load::LoadError;
+use crate::{
+    export,
+    load::{Entry, LoadError},
+};
 
 /// The number of columns that a note names.
 const NAMED_MAX: usize = 30;
-/// The labels that spreadsheets give to a last row with sums, in lower case.
-const TOTAL_LABELS: [&str; 9] = [
-    "total",
-    "totals",
-    "grand total",
-    "sum",
-    "summe",
-    "gesamt",
-    "gesamtergebnis",
-    "totale",
-    "totaal",
-];
+const EXACT_COPY_HELP: &str = "Remove the row. `chronik consume --json` and `chronik produce --json` copy each record exactly.";
 
-/// What the cells of each column can be.
-pub(super) struct Survey {
-    columns: Vec<SurveyedColumn>,
-    /// The line and the first cell of the latest row, if that looks like the label of sums.
-    total: Option<(u64, String)>,
-}
-
-struct SurveyedColumn {
-    position: usize,
-    name: String,
-    /// From the schema, or from the user.
-    field: Option<Field>,
-    has_values: bool,
-    is_boolean: bool,
-    /// The marks with which each cell is a number.
-    marks: Vec<DecimalMark>,
-    /// The marks that the cells contain.
-    seen_marks: Vec<DecimalMark>,
-    /// The line and the text of the first cell whose number depends on the mark.
-    ambiguous: Option<(u64, String)>,
-}
-
-impl Survey {
-    pub fn new(header: &Header, options: &CsvOptions) -> Result<Self, LoadError> {
-        let names: Vec<&str> = header.names.iter().flatten().map(String::as_str).collect();
-        if let Some(other) =
-            options.text_columns.iter().find(|name| !names.contains(&name.as_str()))
-        {
-            let help = format!("The columns are {}.", names.join(", "));
-            return Err(
-                LoadError::at(header.line, format!("the header has no column {other}")).help(help)
-            );
-        }
-
-        let column = |(position, name): (usize, &Option<String>)| {
-            let name = name.clone()?;
-            Some(SurveyedColumn {
-                position,
-                field: options.fields.0.get(&name).copied(),
-                name,
-                has_values: false,
-                is_boolean: true,
-                marks: Vec::from(DecimalMark::ALL),
-                seen_marks: Vec::new(),
-                ambiguous: None,
-            })
-        };
-        Ok(Self {
-            columns: header.names.iter().enumerate().filter_map(column).collect(),
-            total: None,
-        })
-    }
-
-    pub fn add(&mut self, row: &Row) {
-        self.total = self.columns.first().and_then(|first| {
-            let cell = row.cells.get(first.position)?.trim();
-            first.can_label_total(cell).then(|| (row.line, cell.to_owned()))
-        });
-
-        for column in &mut self.columns {
-            let cell = row.cells.get(column.position).map_or("", |cell| cell.trim());
-            if !cell.is_empty() {
-                column.add(row.line, cell);
-            }
-        }
-    }
-
-    /// Refuses a row with sums after the last row was added. As a record, it would count each amount twice.
-    pub fn refuse_total(&self, options: &CsvOptions) -> Result<(), LoadError> {
-        let ([first, _, ..], Some((line, label))) = (&*self.columns, &self.total) else {
-            return Ok(());
-        };
-        if options.text_columns.contains(&first.name) {
-            return Ok(());
-        }
-        let help = format!(
-            "Remove the row. If it is a record, add `--text` for the column {}.",
-            first.name
-        );
-        Err(LoadError::at(
-            *line,
-            format!("the last row begins with {label}, so it looks like a total"),
-        )
-        .help(help))
-    }
-
-    pub fn decide(mut self, options: &CsvOptions, delimiter: u8) -> Result<Columns, LoadError> {
-        for column in &mut self.columns {
-            let declared = column.field.and_then(|field| field.kind);
-            if options.text_columns.contains(&column.name)
-                || declared.is_some_and(|kind| kind != Kind::Number)
-            {
-                column.marks.clear();
-            }
-        }
-
-        // A column with 1,5 shows what 1,234 means in another one.
-        let shown: Vec<DecimalMark> =
-            self.columns.iter().filter_map(SurveyedColumn::shown_mark).collect();
-        let common = shown.first().copied().filter(|first| shown.iter().all(|mark| mark == first));
-        // Between commas, such a cell can also be a list.
-        let common = common.filter(|mark| *mark == DecimalMark::Point || delimiter != b',');
-        // Programs write a decimal point, and most spreadsheets with a decimal comma use another separator.
-        let implies_point = delimiter == b',' && !shown.contains(&DecimalMark::Comma);
-
-        let mut columns = Vec::new();
-        for column in self.columns {
-            let mark = match options.decimal_mark {
-                Some(mark) => Some(mark).filter(|mark| column.marks.contains(mark)),
-                None => column.mark(common, implies_point)?,
-            };
-            let kind = match column.field.and_then(|field| field.kind) {
-                Some(declared) => declared,
-                None if !column.has_values || options.text_columns.contains(&column.name) => {
-                    Kind::Text
-                }
-                None if column.is_boolean => Kind::Boolean,
-                None if mark.is_some() => Kind::Number,
-                None => Kind::Text,
-            };
-            let is_mark_guessed = options.decimal_mark.or(column.shown_mark()).or(common).is_none()
-                && column.marks.len() > 1;
-            let mark = match column.marks.len() {
-                1 => options.decimal_mark.or(mark).or(common),
-                _ => options.decimal_mark.or(common),
-            };
-            let mark = mark.unwrap_or(DecimalMark::Point);
-            let SurveyedColumn { position, name, field, .. } = column;
-            columns.push(Column { position, name, field, kind, mark, is_mark_guessed });
-        }
-        Ok(Columns { columns, implies_point })
-    }
-}
-
-impl SurveyedColumn {
-    /// Whether a cell is such a label, or the first word below numbers.
-    fn can_label_total(&self, cell: &str) -> bool {
-        let is_known =
-            TOTAL_LABELS.iter().any(|label| cell.trim_end_matches(':').eq_ignore_ascii_case(label));
-        let has_only_numbers = self.has_values && !self.marks.is_empty() && self.field.is_none();
-        let is_word = cell.contains(char::is_alphabetic) && !cell.contains(char::is_numeric);
-        is_known || has_only_numbers && is_word
-    }
-
-    fn add(&mut self, line: u64, cell: &str) {
-        self.has_values = true;
-        self.is_boolean &= boolean(cell).is_some();
-        if self.marks.is_empty() {
-            return;
-        }
-
-        let numbers = DecimalMark::ALL.map(|mark| (mark, number::parse(cell, mark)));
-        for (mark, number) in &numbers {
-            if number.is_none() {
-                self.marks.retain(|possible| possible != mark);
-            }
-            if cell.contains(mark.character()) && !self.seen_marks.contains(mark) {
-                self.seen_marks.push(*mark);
-            }
-        }
-        if number::is_ambiguous(cell) {
-            self.ambiguous.get_or_insert_with(|| (line, cell.to_owned()));
-        }
-    }
-
-    /// The only mark that fits, if the cells contain it.
-    fn shown_mark(&self) -> Option<DecimalMark> {
-        match *self.marks {
-            [mark] if self.seen_marks.contains(&mark) => Some(mark),
-            _ => None,
-        }
-    }
-
-    /// The mark with which the cells are numbers; `None` if they are none. `common` is the one that other columns show.
-    fn mark(
-        &self,
-        common: Option<DecimalMark>,
-        implies_point: bool,
-    ) -> Result<Option<DecimalMark>, LoadError> {
-        match (&*self.marks, &self.ambiguous) {
-            ([], _) => Ok(None),
-            // Without a fraction, 192.168.100.200 is more likely an address than a number.
-            ([DecimalMark::Comma], _) if self.shown_mark().is_none() && self.field.is_none() => {
-                Ok(None)
-            }
-            ([mark], _) | ([mark, ..], None) => Ok(Some(*mark)),
-            (_, Some(_)) if common.is_some() => Ok(common),
-            (_, Some(_)) if implies_point && !self.seen_marks.contains(&DecimalMark::Comma) => {
-                Ok(Some(DecimalMark::Point))
-            }
-            (_, Some((line, cell))) => Err(ambiguity(*line, cell, &self.name)),
-        }
-    }
-}
-
-fn ambiguity(line: u64, cell: &str, column: &str) -> LoadError {
-    LoadError::at(line, format!("{cell} in the column {column} can have a fraction or thousands"))
-        .help("Add `--decimal-mark point` or `--decimal-mark comma`, or `--text COLUMN` if it is no number.")
-}
-
-fn boolean(cell: &str) -> Option<&'static str> {
-    ["true", "false"].into_iter().find(|word| cell.trim().eq_ignore_ascii_case(word))
-}
-
-/// The columns with their types.
+/// The columns that have a name.
 pub(super) struct Columns {
-    columns: Vec<Column>,
-    /// Whether `1.250` has a fraction, unless its column shows otherwise.
-    implies_point: bool,
+    all: Vec<Column>,
+    delimiter: u8,
+    named_mark: Option<DecimalMark>,
+    schema: Option<Encoder>,
+    /// Whether the rows are records that `consume` has exported, for a schema.
+    restores_export: bool,
 }
 
 struct Column {
     position: usize,
     name: String,
     field: Option<Field>,
-    kind: Kind,
-    mark: DecimalMark,
-    /// Whether no surveyed cell has shown the mark. The later rows of a pipe can need it.
-    is_mark_guessed: bool,
+    is_skipped: bool,
+    times: TimeRules,
+    /// `None` if its cells decide nothing.
+    evidence: Option<Evidence>,
+    /// The line and the text of the first cell whose number depends on the decimal mark.
+    ambiguous: Option<(u64, String)>,
+    reading: Reading,
+    /// Whether a record has a value with that reading.
+    is_settled: bool,
+    has_warned: bool,
 }
 
 impl Columns {
-    pub fn object(&self, row: &Row) -> Result<String, LoadError> {
-        let mut object = String::from("{");
-        for column in &self.columns {
-            let cell = row.cells.get(column.position).map_or("", String::as_str);
-            let needs_mark = column.kind == Kind::Number && column.is_mark_guessed;
-            if needs_mark
-                && (cell.contains(',') || !self.implies_point)
-                && number::is_ambiguous(cell)
-            {
-                return Err(ambiguity(row.line, cell, &column.name));
-            }
+    pub fn new(table: &Table<'_>, options: &CsvOptions) -> Result<Self, LoadError> {
+        check_names(table, options)?;
+        let declared = options.schema.iter().flat_map(Encoder::fields);
+        let mut fields = BTreeMap::from_iter(declared.map(|field| (field.name.clone(), field)));
+        let restores_export = table.header.is_of_export && options.schema.is_some();
 
-            let Some(value) = column.value(cell) else { continue };
-            if object.len() > 1 {
-                object.push(',');
-            }
-            write_string(&mut object, &column.name);
-            object.push(':');
-            object.push_str(&value);
+        let mut all = Vec::new();
+        for (position, name) in table.header.columns() {
+            let field = fields.remove(name);
+            let is_envelope = restores_export && field.is_none() && export::is_own_column(name);
+            let is_skipped = is_envelope || options.skipped_columns.iter().any(|one| one == name);
+            let field = field.filter(|_| !is_skipped);
+
+            let is_text = is_envelope || options.text_columns.iter().any(|one| one == name);
+            let evidence = match field.as_ref().map(|field| field.kind) {
+                Some(FieldKind::Integer | FieldKind::Number) => Some(Evidence::new(true)),
+                None | Some(FieldKind::Any) if !is_text => Some(Evidence::new(false)),
+                _ => None,
+            };
+            all.push(Column {
+                position,
+                name: name.to_owned(),
+                field,
+                is_skipped,
+                times: TimeRules::default(),
+                evidence,
+                ambiguous: None,
+                reading: Reading::Text,
+                is_settled: false,
+                has_warned: false,
+            });
         }
-        Ok(object + "}")
+
+        if all.iter().all(|column| column.is_skipped) && !all.is_empty() {
+            return Err(LoadError::at(table.header.line, "no column is left for the values"));
+        }
+        set_time_rules(&mut all, options)?;
+        Ok(Self {
+            all,
+            delimiter: table.dialect.delimiter,
+            // An export has the numbers of JSON.
+            named_mark: options.decimal_mark.or(restores_export.then_some(DecimalMark::Point)),
+            schema: options.schema.clone(),
+            restores_export,
+        })
+    }
+
+    /// Takes a row before the types are decided.
+    pub fn survey(&mut self, row: &Row) {
+        for column in &mut self.all {
+            if let Some(evidence) = column.evidence_after(row) {
+                column.accept(evidence, row);
+            }
+        }
+    }
+
+    /// Decides the types by the rows so far. Returns the warnings.
+    pub fn decide(&mut self) -> Result<Vec<String>, LoadError> {
+        let convention = self.convention();
+        let mut warnings = Vec::new();
+        for column in &mut self.all {
+            let Some(evidence) = column.evidence else { continue };
+            let reading = match evidence.reading(convention) {
+                Ok(reading) => reading,
+                Err(Ambiguous) if column.is_skipped => Reading::Text,
+                Err(Ambiguous) => return Err(column.ambiguity()),
+            };
+            column.adopt(reading)?;
+            column.is_settled = evidence.has_values;
+            warnings.extend(column.doubt());
+        }
+        Ok(warnings)
+    }
+
+    /// Takes a later row of a pipe. The earlier records are written, so a column that has values keeps its type.
+    /// Returns the warnings.
+    pub fn follow(&mut self, row: &Row) -> Result<Vec<String>, LoadError> {
+        let mut warnings = Vec::new();
+        let mut changes = Vec::new();
+        for (index, column) in self.all.iter().enumerate() {
+            changes.extend(column.evidence_after(row).map(|evidence| (index, evidence)));
+        }
+        if changes.is_empty() {
+            return Ok(warnings);
+        }
+
+        let convention = self.convention();
+        let mut has_changed = false;
+        for (index, evidence) in changes {
+            let Some(column) = self.all.get_mut(index) else { continue };
+            let has_type = column.is_settled
+                && matches!(column.reading, Reading::Boolean | Reading::Number(_));
+            let becomes_text = evidence.fits_no_mark()
+                || matches!(evidence.reading(convention), Ok(Reading::Text | Reading::Doubtful(_)));
+            if has_type && becomes_text {
+                warnings.extend(column.late_text(row)?);
+            } else {
+                column.accept(evidence, row);
+                has_changed = true;
+            }
+        }
+
+        if has_changed {
+            warnings.extend(self.decide()?);
+        }
+        Ok(warnings)
+    }
+
+    fn convention(&self) -> Convention {
+        let has_semicolons = self.delimiter == b';';
+        let loaded = self.all.iter().filter(|column| !column.is_skipped);
+        let evidence = Vec::from_iter(loaded.filter_map(|column| column.evidence));
+        let has_commas = self.delimiter == b',';
+
+        // A column with 1,5 between semicolons shows what 1,234 means in another one.
+        let mut certain = evidence.iter().filter_map(|one| one.certain_mark(has_semicolons));
+        let shown = certain.next().filter(|first| certain.all(|mark| mark == *first));
+        // Between commas, a decimal comma is too rare to conclude anything from it.
+        let shown = shown.filter(|mark| *mark == DecimalMark::Point || !has_commas);
+
+        let suggests_comma =
+            evidence.iter().any(|one| one.suggested_mark() == Some(DecimalMark::Comma));
+        Convention {
+            named: self.named_mark,
+            shown,
+            has_semicolons,
+            implies_point: has_commas && !suggests_comma,
+        }
+    }
+
+    /// The record of a row.
+    pub fn entry(&self, row: &Row) -> Result<Entry, LoadError> {
+        if self.restores_export {
+            self.check_exported(row)?;
+        }
+
+        let mut members = String::new();
+        let mut skipped_members = String::new();
+        for column in &self.all {
+            let Some(value) = column.value(row)? else { continue };
+            let out = if column.is_skipped { &mut skipped_members } else { &mut members };
+            out.push(',');
+            write_string(out, &column.name);
+            out.push(':');
+            out.push_str(&value);
+        }
+
+        let object =
+            |members: &str| format!("{{{}}}", members.trim_start_matches(',')).into_bytes();
+        let bytes = object(&members);
+        let whole_row =
+            (!skipped_members.is_empty()).then(|| object(&(members + &skipped_members)));
+        Ok(Entry { line: row.line, bytes, whole_row })
+    }
+
+    /// Refuses a row of an export whose fields do not have its record.
+    fn check_exported(&self, row: &Row) -> Result<(), LoadError> {
+        let is_filled = |column: &Column| !column.cell(row).is_empty();
+        let has_other_value =
+            self.all.iter().any(|column| column.name == export::VALUE_COLUMN && is_filled(column));
+        let has_fields =
+            self.all.iter().any(|column| !export::is_own_column(&column.name) && is_filled(column));
+
+        let cause = match (has_other_value, has_fields) {
+            (true, _) => {
+                format!("the value is in the column {}, and not in fields", export::VALUE_COLUMN)
+            }
+            (false, false) => "no field has a value, so the row can be a tombstone".to_owned(),
+            (false, true) => return Ok(()),
+        };
+        Err(LoadError::at(row.line, cause).help(EXACT_COPY_HELP))
+    }
+
+    /// Checks an entry against the schema, if there is one.
+    pub fn check(&self, entry: &Entry) -> Result<(), LoadError> {
+        let Some(schema) = &self.schema else { return Ok(()) };
+        let Err(error) = schema.encode(0, &String::from_utf8_lossy(&entry.bytes)) else {
+            return Ok(());
+        };
+
+        // The parser counts the lines within the record.
+        let cause = error.to_string();
+        let cause = cause.strip_prefix("line 1: ").unwrap_or(&cause);
+        let error =
+            LoadError::at(entry.line, format!("the value does not fit its schema: {cause}"));
+
+        let unknown = self.all.iter().filter(|column| column.field.is_none() && !column.is_skipped);
+        let options =
+            unknown.take(NAMED_MAX).map(|column| format!("--skip {}", quote(&column.name)));
+        Err(match Vec::from_iter(options).join(" ") {
+            options if options.is_empty() => error,
+            options => error
+                .help(format!("`{options}` leaves out the columns that the schema does not have.")),
+        })
+    }
+
+    /// Describes the columns.
+    pub fn notes(&self) -> Vec<String> {
+        let loaded = Vec::from_iter(self.all.iter().filter(|column| !column.is_skipped));
+        let described = loaded
+            .iter()
+            .take(NAMED_MAX)
+            .map(|column| format!("{} ({})", column.name, column.type_name()));
+        let more = match loaded.len().saturating_sub(NAMED_MAX) {
+            0 => String::new(),
+            more => format!(", and {more} more"),
+        };
+
+        let mut notes = vec![format!("Columns: {}{more}.", Vec::from_iter(described).join(", "))];
+        if self.restores_export {
+            notes.push(
+                "The columns with the position, the key and the headers of the exported records are skipped. \
+                 `--key-from ._kafka_key` keeps the keys."
+                    .to_owned(),
+            );
+        }
+        notes
     }
 }
 
 impl Column {
-    /// The JSON of a cell; `None` if the default of the schema applies.
-    fn value(&self, cell: &str) -> Option<String> {
-        let is_empty =
-            if self.kind == Kind::Text { cell.is_empty() } else { cell.trim().is_empty() };
-        match self.field {
-            None if is_empty => return Some("null".to_owned()),
-            Some(field) if is_empty && !(field.is_required && self.kind == Kind::Text) => {
-                return None;
+    fn cell<'r>(&self, row: &'r Row) -> &'r str {
+        row.cells.get(self.position).map_or("", String::as_str)
+    }
+
+    /// The evidence with the cell of this row, if that adds any.
+    fn evidence_after(&self, row: &Row) -> Option<Evidence> {
+        let before = self.evidence?;
+        let cell = Some(self.cell(row).trim()).filter(|cell| !cell.is_empty())?;
+        Some(before.with(cell)).filter(|after| *after != before)
+    }
+
+    fn accept(&mut self, evidence: Evidence, row: &Row) {
+        if evidence.is_ambiguous && self.ambiguous.is_none() {
+            self.ambiguous = Some((row.line, self.cell(row).trim().to_owned()));
+            // No record has such a number yet, so the mark can still change.
+            self.is_settled &= !matches!(self.reading, Reading::Number(_));
+        }
+        self.evidence = Some(evidence);
+    }
+
+    /// Changes the reading, as far as the records so far allow.
+    fn adopt(&mut self, reading: Reading) -> Result<(), LoadError> {
+        match (self.reading, reading) {
+            _ if !self.is_settled => self.reading = reading,
+            (Reading::Number(old), Reading::Number(new)) if old != new && !self.is_skipped => {
+                if self.ambiguous.is_some() {
+                    return Err(self.ambiguity());
+                }
+                self.reading = reading;
             }
             _ => {}
         }
+        Ok(())
+    }
 
-        let typed = match self.kind {
-            Kind::Text => None,
-            Kind::Number => number::parse(cell, self.mark),
-            Kind::Boolean => boolean(cell).map(str::to_owned),
-            Kind::Json => compact(cell.as_bytes()),
-        };
-        // A cell of another type stays text. A schema then refuses it, with its line and its field.
-        Some(typed.unwrap_or_else(|| {
-            let mut text = String::new();
-            write_string(&mut text, cell);
-            text
+    fn ambiguity(&self) -> LoadError {
+        let (line, cell) = self.ambiguous.clone().unwrap_or_default();
+        let cause = format!("{cell} in the column {} can have a fraction or thousands", self.name);
+        LoadError::at(line, cause)
+            .help("Add `--decimal-mark point` or `--decimal-mark comma`, or `--text COLUMN` if it is no number.")
+    }
+
+    /// The warning for a column that can be numbers or lists; only once.
+    fn doubt(&mut self) -> Option<String> {
+        let Reading::Doubtful(mark) = self.reading else { return None };
+        self.warn_once(|name| {
+            format!(
+                "the column {name} stays text, because its cells can be numbers or lists. \
+                 `--decimal-mark {mark}` makes them numbers, and `--text {}` omits this warning.",
+                quote(name)
+            )
+        })
+    }
+
+    /// The warning for text below the numbers or booleans of a pipe; only once.
+    fn late_text(&mut self, row: &Row) -> Result<Option<String>, LoadError> {
+        let cell = self.cell(row).trim();
+        // Such a cell would be converted like the earlier ones, although the file would leave it as it is.
+        if !cell::guessed(cell, self.reading).starts_with('"') {
+            let cause = format!("{cell} in the column {} can be a number or a list", self.name);
+            return Err(
+                LoadError::at(row.line, cause).help("Add `--decimal-mark`, or `--text COLUMN`.")
+            );
+        }
+
+        let earlier = self.type_name();
+        Ok(self.warn_once(|name| {
+            format!(
+                "line {}: {cell} in the column {name} stays text, but the earlier rows have the type {earlier}. \
+                 `--text {}` makes the whole column text, and `--file` reads all rows first.",
+                row.line,
+                quote(name)
+            )
         }))
+    }
+
+    fn warn_once(&mut self, text: impl FnOnce(&str) -> String) -> Option<String> {
+        let has_warned = std::mem::replace(&mut self.has_warned, true);
+        (!has_warned && !self.is_skipped).then(|| text(&self.name))
+    }
+
+    /// The JSON of its cell; `None` if the default of the schema applies.
+    fn value(&self, row: &Row) -> Result<Option<String>, LoadError> {
+        let text = self.cell(row);
+        match &self.field {
+            Some(field) => cell::declared(text, field, self.reading, &self.times)
+                .map_err(|error| self.time_error(row, error)),
+            None => Ok(Some(cell::guessed(text, self.reading))),
+        }
+    }
+
+    fn time_error(&self, row: &Row, error: TimeError) -> LoadError {
+        let at = |cause: &str| {
+            LoadError::at(
+                row.line,
+                format!("{} in the column {} {cause}", self.cell(row).trim(), self.name),
+            )
+        };
+        let option =
+            |format: &str| format!("`--time-format {}`", quote(&format!("{}={format}", self.name)));
+
+        match error {
+            TimeError::Invalid(cause) => at(cause),
+            TimeError::NoZone => at("has no zone, which its field needs")
+                .help("Add `--time-zone UTC`, or another zone such as Europe/Berlin or +01:00."),
+            TimeError::UnknownNumber(readings) => {
+                let mut help = String::new();
+                for (format, time) in readings {
+                    help += &format!("With {}, it is {time}. ", option(format.name()));
+                }
+                let unit = self.time_field().map_or(TimeUnit::Days, |field| field.unit);
+                help += &format!(
+                    "{} takes it in the unit of the field.",
+                    option(TimeFormat::of_unit(unit).name())
+                );
+                at("is a number that can stand for several times").help(help)
+            }
+        }
+    }
+
+    fn time_field(&self) -> Option<TimeField> {
+        if let FieldKind::Time(field) = self.field.as_ref()?.kind { Some(field) } else { None }
+    }
+
+    fn type_name(&self) -> &'static str {
+        match (self.field.as_ref().map(|field| field.kind), self.reading) {
+            (Some(FieldKind::Boolean), _) | (_, Reading::Boolean) => "boolean",
+            (Some(FieldKind::Nested), _) => "JSON",
+            (Some(FieldKind::Time(TimeField { unit: TimeUnit::Days, .. })), _) => "date",
+            (Some(FieldKind::Time(_)), _) => "timestamp",
+            (_, Reading::Number(DecimalMark::Comma)) => "number with a decimal comma",
+            (_, Reading::Number(DecimalMark::Point)) => "number",
+            (_, Reading::Text | Reading::Doubtful(_)) => "text",
+        }
     }
 }
 
-impl fmt::Display for Columns {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let described =
-            self.columns.iter().take(NAMED_MAX).map(|Column { name, kind, mark, .. }| match kind {
-                Kind::Text => format!("{name} (text)"),
-                Kind::Number if *mark == DecimalMark::Comma => {
-                    format!("{name} (number with a decimal {mark})")
-                }
-                Kind::Number => format!("{name} (number)"),
-                Kind::Boolean => format!("{name} (boolean)"),
-                Kind::Json => format!("{name} (JSON)"),
-            });
-        write!(f, "Columns: {}", described.collect::<Vec<_>>().join(", "))?;
-        match self.columns.len().saturating_sub(NAMED_MAX) {
-            0 => f.write_str("."),
-            more => write!(f, ", and {more} more."),
-        }
+/// Refuses an option for a column that the header lacks.
+fn check_names(table: &Table<'_>, options: &CsvOptions) -> Result<(), LoadError> {
+    let names = Vec::from_iter(table.header.columns().map(|(_, name)| name));
+    let of_times = options.time_formats.iter().map(|(name, _)| name);
+    let mut named = options.text_columns.iter().chain(&options.skipped_columns).chain(of_times);
+
+    let Some(other) = named.find(|name| !names.contains(&name.as_str())) else { return Ok(()) };
+    Err(LoadError::at(table.header.line, format!("the header has no column {other}"))
+        .help(format!("The columns are {}.", names.join(", "))))
+}
+
+/// Gives the columns of dates and timestamps their options, and refuses options that would have no effect.
+fn set_time_rules(columns: &mut [Column], options: &CsvOptions) -> Result<(), LoadError> {
+    const NO_FIELD_HELP: &str =
+        "Times are converted only for the dates and timestamps of a schema.";
+
+    let zone = options.time_zone.as_deref().map(|name| {
+        time::zone_named(name).ok_or_else(|| {
+            LoadError::new(format!("the time zone {name} is unknown"))
+                .help("Examples are UTC, +01:00 and Europe/Berlin. Names need the package tzdata.")
+        })
+    });
+    let zone = zone.transpose()?;
+    if zone.is_some() && columns.iter().all(|column| column.time_field().is_none()) {
+        return Err(LoadError::new("no column has a time for `--time-zone`").help(NO_FIELD_HELP));
     }
+
+    for column in columns {
+        let named = options.time_formats.iter().rfind(|(name, _)| *name == column.name);
+        if named.is_some() && column.time_field().is_none() {
+            let cause = format!("the column {} has no field for a time", column.name);
+            return Err(LoadError::new(cause).help(NO_FIELD_HELP));
+        }
+        column.times = TimeRules { format: named.map(|(_, format)| *format), zone: zone.clone() };
+    }
+    Ok(())
 }

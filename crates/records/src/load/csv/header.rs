@@ -7,9 +7,9 @@ use chronik_admin::units::plural;
 use super::{
     CsvOptions,
     number::{self, DecimalMark},
-    rows::{Row, Rows},
+    rows::{Dialect, Row, Rows},
 };
-use crate::load::LoadError;
+use crate::{export, load::LoadError};
 
 /// If several fit equally, the later one wins: text and numbers often contain commas.
 const DELIMITERS: [u8; 4] = [b'|', b',', b';', b'\t'];
@@ -24,6 +24,8 @@ pub(super) struct Header {
     pub has_title: bool,
     /// `None` for a column that must be empty.
     pub names: Vec<Option<String>>,
+    /// Whether `consume` has written the file.
+    pub is_of_export: bool,
     /// Whether a space follows each separator.
     is_spaced: bool,
 }
@@ -33,14 +35,16 @@ pub(super) fn find(
     sample: &[u8],
     is_whole: bool,
     options: &CsvOptions,
-) -> Result<(u8, Header), LoadError> {
+    has_quoting: bool,
+) -> Result<(Dialect, Header), LoadError> {
     // Excel reads and writes such a first line.
     let declared = match sample {
         [b's', b'e', b'p', b'=', delimiter, b'\r' | b'\n', ..] => Some(*delimiter),
         _ => None,
     };
     let first_line = options.header_line.unwrap_or(if declared.is_some() { 2 } else { 1 });
-    let rows_with = |delimiter| sample_rows(sample, is_whole, delimiter, first_line);
+    let rows_with =
+        |delimiter| sample_rows(sample, is_whole, Dialect { delimiter, has_quoting }, first_line);
 
     let delimiter = options.delimiter.or(declared).unwrap_or_else(|| {
         let scores = DELIMITERS.map(|delimiter| (regularity(&rows_with(delimiter).0), delimiter));
@@ -65,17 +69,18 @@ pub(super) fn find(
     }
 
     let has_index = rows.iter().skip(position).any(|row| row.filled().next() == Some(0));
-    Ok((delimiter, Header { has_title: position > 0, ..Header::new(row, has_index)? }))
+    let header = Header { has_title: position > 0, ..Header::new(row, has_index)? };
+    Ok((Dialect { delimiter, has_quoting }, header))
 }
 
 /// The rows with values from `first_line` on, and the error that has ended them.
 fn sample_rows(
     sample: &[u8],
     is_whole: bool,
-    delimiter: u8,
+    dialect: Dialect,
     first_line: u64,
 ) -> (Vec<Row>, Option<LoadError>) {
-    let mut reader = Rows::new(sample, delimiter);
+    let mut reader = Rows::new(sample, dialect);
     let mut rows = Vec::new();
     let error = loop {
         match reader.next() {
@@ -186,13 +191,25 @@ impl Header {
 
         let is_spaced =
             names.len() > 1 && row.cells.iter().skip(1).all(|cell| cell.starts_with(' '));
-        Ok(Self { line: row.line, has_title: false, names, is_spaced })
+
+        let is_of_export = export::is_header(&row.cells);
+        if is_of_export {
+            names.iter_mut().flatten().for_each(|name| *name = export::original_text(name));
+        }
+        Ok(Self { line: row.line, has_title: false, names, is_of_export, is_spaced })
+    }
+
+    /// The positions and the names of the columns that have one.
+    pub fn columns(&self) -> impl Iterator<Item = (usize, &str)> {
+        let names = self.names.iter().enumerate();
+        names.filter_map(|(position, name)| Some((position, name.as_deref()?)))
     }
 
     /// Whether a row has the same names. In a single column, that can be a value.
     pub fn is_repeated_by(&self, row: &Row) -> bool {
         let is_same = |(name, cell): (&Option<String>, &String)| {
-            name.as_deref().unwrap_or_default() == name_of(cell)
+            let name = name.as_deref().unwrap_or_default();
+            name == name_of(cell) || self.is_of_export && name == export::original_text(cell)
         };
         (2..=row.cells.len()).contains(&self.names.len())
             && self.names.iter().zip(&row.cells).all(is_same)

@@ -65,10 +65,35 @@ pub(super) fn parse(cell: &str, mark: DecimalMark) -> Option<String> {
     Some(format!("{sign}{whole}{fraction}{exponent}"))
 }
 
-/// Whether a cell is another number with each mark, as `1,234` is.
-pub(super) fn is_ambiguous(cell: &str) -> bool {
-    cell.contains(['.', ','])
-        && matches!(DecimalMark::ALL.map(|mark| parse(cell, mark)), [Some(first), Some(second)] if first != second)
+/// The same for a cell that a schema declares a number, so that `007`, `+49`, `.5` and `12E3` are no codes.
+pub(super) fn parse_declared(cell: &str, mark: DecimalMark) -> Option<String> {
+    if let Some(number) = parse(cell, mark) {
+        return Some(number);
+    }
+
+    let text = cell.trim();
+    let magnitude = text.strip_prefix(['-', '−', '+']).unwrap_or(text);
+    let sign = if text.starts_with(['-', '−']) { "-" } else { "" };
+    let (digits, exponent) = match magnitude.split_once(['e', 'E']) {
+        Some((digits, power)) if is_digits(power) => (digits, format!("e+{power}")),
+        Some((digits, power)) => (digits, format!("e{power}")),
+        None => (magnitude, String::new()),
+    };
+    if !digits.contains(|character: char| character.is_ascii_digit()) {
+        return None;
+    }
+
+    let significant = digits.trim_start_matches('0');
+    let zero = if significant.starts_with(|first: char| first.is_ascii_digit()) { "" } else { "0" };
+    parse(&format!("{sign}{zero}{significant}{exponent}"), mark)
+}
+
+/// The integer that a JSON number such as `3.0` is. pandas writes integers in that way if their column has an empty cell.
+pub(super) fn without_zero_fraction(number: &str) -> Option<&str> {
+    let (whole, fraction) = number.split_once('.')?;
+    // From 2^53 on, the floating-point number can have lost the last digits of the integer.
+    let is_exact = whole.parse::<i64>().is_ok_and(|integer| integer.unsigned_abs() < 1 << 53);
+    (is_exact && fraction.bytes().all(|digit| digit == b'0')).then_some(whole)
 }
 
 fn without_groups(whole: &str, mark: DecimalMark) -> Option<String> {
@@ -82,7 +107,7 @@ fn without_groups(whole: &str, mark: DecimalMark) -> Option<String> {
     (is_valid && !has_leading_zero).then(|| groups.concat())
 }
 
-fn is_digits(text: &str) -> bool {
+pub(super) fn is_digits(text: &str) -> bool {
     !text.is_empty() && text.bytes().all(|byte| byte.is_ascii_digit())
 }
 

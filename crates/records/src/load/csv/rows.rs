@@ -8,8 +8,16 @@ use crate::load::{ENTRY_BYTES_MAX, LoadError};
 
 /// Limit of the cells in a row, which is that of spreadsheets.
 const CELLS_MAX: usize = 16_384;
-const QUOTE_HELP: &str =
-    "Close the quote. A quote inside a quoted cell is written twice, and not after a backslash.";
+const QUOTE_HELP: &str = "Close the quote. A quote inside a quoted cell is written twice, and not after a backslash. \
+    If quotes are ordinary characters in this file, add `--no-quoting`.";
+
+/// The way in which a row is divided into cells.
+#[derive(Clone, Copy, Default)]
+pub(super) struct Dialect {
+    pub delimiter: u8,
+    /// Whether a quote at the start of a cell encloses it.
+    pub has_quoting: bool,
+}
 
 pub(super) struct Row {
     /// The line in which it begins.
@@ -26,8 +34,7 @@ impl Row {
     /// The parser accepts text after a closing quote. It then drops the quotes, or has joined several rows.
     pub fn check_quotes(&self) -> Result<(), LoadError> {
         match self.has_stray_quote {
-            true => Err(LoadError::at(self.line, "a quote is not closed at the end of its cell")
-                .help(QUOTE_HELP)),
+            true => Err(quote_error(self.line, "a quote is not closed at the end of its cell")),
             false => Ok(()),
         }
     }
@@ -49,7 +56,7 @@ pub(super) struct Rows<R> {
 /// What the bytes that the parser has consumed show.
 #[derive(Default)]
 struct Scan {
-    delimiter: u8,
+    dialect: Dialect,
     line_ends: u64,
     last_byte: u8,
     place: Place,
@@ -79,12 +86,14 @@ impl Scan {
                 _ => self.row_line = self.row_line.or(Some(self.line_ends + 1)),
             }
             self.last_byte = byte;
-            self.follow_quotes(byte);
+            if self.dialect.has_quoting {
+                self.follow_quotes(byte);
+            }
         }
     }
 
     fn follow_quotes(&mut self, byte: u8) {
-        let ends_cell = matches!(byte, b'\n' | b'\r') || byte == self.delimiter;
+        let ends_cell = matches!(byte, b'\n' | b'\r') || byte == self.dialect.delimiter;
         self.place = match (self.place, byte) {
             (Place::Start | Place::AfterQuote, b'"') => Place::Quoted,
             (Place::Quoted, b'"') => Place::AfterQuote,
@@ -103,12 +112,13 @@ impl Scan {
 }
 
 impl<R: Read> Rows<R> {
-    pub fn new(input: R, delimiter: u8) -> Self {
-        let parser = ReaderBuilder::new().delimiter(delimiter).build();
+    pub fn new(input: R, dialect: Dialect) -> Self {
+        let parser =
+            ReaderBuilder::new().delimiter(dialect.delimiter).quoting(dialect.has_quoting).build();
         Self {
             input: BufReader::new(input.chain(&b"\n"[..])),
             parser,
-            scan: Scan { delimiter, ..Scan::default() },
+            scan: Scan { dialect, ..Scan::default() },
         }
     }
 
@@ -121,7 +131,7 @@ impl<R: Read> Rows<R> {
             let input = self.input.fill_buf()?;
             if input.is_empty() {
                 return match self.scan.row_line {
-                    Some(_) => Err(self.unclosed_quote()),
+                    Some(_) => Err(quote_error(self.scan.first_line(), "a quote is not closed")),
                     None => Ok(None),
                 };
             }
@@ -147,8 +157,11 @@ impl<R: Read> Rows<R> {
         }
         let limit = ENTRY_BYTES_MAX >> 20;
         let cause = format!("the row has more than {limit} MiB or {CELLS_MAX} cells");
-        Err(LoadError::at(self.scan.first_line(), cause)
-            .help("Look for a quote that is not closed."))
+        match self.scan.place {
+            Place::Quoted => Err(quote_error(self.scan.first_line(), &cause)),
+            _ => Err(LoadError::at(self.scan.first_line(), cause)
+                .help("Check the separator and the line ends.")),
+        }
     }
 
     fn text_of(&self, cell: Vec<u8>) -> Result<String, LoadError> {
@@ -159,8 +172,8 @@ impl<R: Read> Rows<R> {
             )
         })
     }
+}
 
-    fn unclosed_quote(&self) -> LoadError {
-        LoadError::at(self.scan.first_line(), "a quote is not closed").help(QUOTE_HELP)
-    }
+fn quote_error(line: u64, cause: &str) -> LoadError {
+    LoadError { is_about_quote: true, ..LoadError::at(line, cause).help(QUOTE_HELP) }
 }
