@@ -162,6 +162,13 @@ pub fn plain_setting(key: &str, value: &str) -> Result<String, String> {
     number.map(|number| number.to_string()).map_err(|reason| format!("{key}: {reason}"))
 }
 
+/// IDs separated by commas; `-` without any.
+#[must_use]
+pub fn ids(ids: &[i32]) -> String {
+    let ids: Vec<_> = ids.iter().map(ToString::to_string).collect();
+    if ids.is_empty() { "-".to_owned() } else { ids.join(",") }
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;

@@ -1,6 +1,7 @@
 //! Text tables with aligned columns, fitted to the terminal.
 
 use anstyle::Style;
+pub(crate) use chronik_admin::units::ids;
 
 use crate::style;
 
@@ -128,12 +129,6 @@ pub(crate) fn shorten(text: &str, width: usize) -> String {
     let start = text.chars().take(kept.div_ceil(2));
     let end = text.chars().skip(length - kept / 2);
     start.chain(std::iter::once('…')).chain(end).collect()
-}
-
-/// IDs separated by commas; `-` without any.
-pub(crate) fn ids(ids: &[i32]) -> String {
-    let ids: Vec<_> = ids.iter().map(ToString::to_string).collect();
-    if ids.is_empty() { "-".to_owned() } else { ids.join(",") }
 }
 
 #[cfg(test)]

@@ -9,7 +9,6 @@ use std::path::PathBuf;
 use chronik_connect::Action;
 use clap::Subcommand;
 
-pub(crate) use self::change::read_file;
 use crate::{config::ChangeArgs, context::Context, failure::Result};
 
 const CREATE_HELP: &str = "\

@@ -6,12 +6,12 @@ use std::{
 };
 
 use chronik_client::{Client, ConnectionOptions, Options};
+use chronik_connect::settings as connect;
 use chronik_env::Env;
 use chronik_registry_client::Registry;
 use chronik_types::{CONSOLE_CLIENT_ID, HostPort, Timestamp};
 
 use crate::{
-    connect,
     exit::Exit,
     failure::{Failure, Result},
     options::Global,
@@ -144,7 +144,7 @@ impl Context {
 
     /// The Kafka Connect clusters of the profile, or the one of `--connect`.
     pub(crate) fn connect_clusters(&self) -> Result<Vec<chronik_connect::Cluster>> {
-        connect::clusters(&self.env, &self.properties, self.options.connection.timeout)
+        Ok(connect::clusters(&self.env, &self.properties, self.options.connection.timeout)?)
     }
 
     pub(crate) fn into_cluster(mut self) -> Result<Cluster> {

@@ -3,19 +3,17 @@
 use std::{fmt, io};
 
 use chronik_admin::{
-    explanation::{Cause, Explanation, explain},
+    explanation::Explanation,
     extent::OutOfRange,
+    failure::{self as operation, FailureKind},
     lookup::Lookup,
 };
 use chronik_client::Error;
 
 use crate::{exit::Exit, units};
 
-/// The number of failed objects that an error names.
-const LINES_MAX: usize = 50;
-
 /// The reason why a command ends early.
-#[derive(Debug)]
+#[derive(Clone, Debug)]
 pub struct Failure {
     /// The exit code.
     pub exit: Exit,
@@ -47,26 +45,9 @@ impl Failure {
     ///
     /// # Errors
     /// The only failure, or all of them.
-    pub(crate) fn summary(mut failures: Vec<Self>, total: usize) -> Result<()> {
-        if failures.len() == 1 && total == 1 {
-            return failures.pop().map_or(Ok(()), Err);
-        }
-        let Some(first) = failures.first() else { return Ok(()) };
-        let same = failures.iter().all(|failure| failure.exit == first.exit);
-        let exit = match failures.len() < total {
-            true => Exit::Partial,
-            false if same => first.exit,
-            false => Exit::Failed,
-        };
-        let help = first.help.clone();
-        let mut lines: Vec<&str> =
-            failures.iter().map(|failure| failure.message.as_str()).collect();
-        let failed = failures.len();
-        if failed > LINES_MAX {
-            lines.splice(LINES_MAX.., ["…"]);
-        }
-        let message = format!("{failed} of {total} failed\n  {}", lines.join("\n  "));
-        Err(Self { exit, message, help })
+    pub(crate) fn summary(failures: Vec<Self>, total: usize) -> Result<()> {
+        let failures = failures.into_iter().map(Self::into_general).collect();
+        Ok(operation::Failure::summary(failures, total)?)
     }
 
     /// The end of a command whose output lacks the figures or records of a number of partitions, or groups.
@@ -108,12 +89,15 @@ impl Failure {
         self.help = Some(help.into());
         self
     }
+
+    fn into_general(self) -> operation::Failure<Exit> {
+        operation::Failure { kind: self.exit, message: self.message, help: self.help }
+    }
 }
 
 impl fmt::Display for Failure {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.write_str(&self.message)?;
-        self.help.iter().try_for_each(|help| write!(f, "\n  {}", help.replace('\n', "\n  ")))
+        self.clone().into_general().fmt(f)
     }
 }
 
@@ -133,23 +117,47 @@ impl From<OutOfRange> for Failure {
     }
 }
 
+impl From<FailureKind> for Exit {
+    fn from(kind: FailureKind) -> Self {
+        match kind {
+            FailureKind::Invalid => Self::Configuration,
+            FailureKind::Unreachable => Self::Unreachable,
+            FailureKind::NotAuthorized => Self::NotAuthorized,
+            FailureKind::NotFound => Self::NotFound,
+            FailureKind::ConditionNotMet => Self::ConditionNotMet,
+            FailureKind::Partial => Self::Partial,
+            FailureKind::Other => Self::Failed,
+        }
+    }
+}
+
+impl<Kind: Into<Exit>> From<operation::Failure<Kind>> for Failure {
+    fn from(failure: operation::Failure<Kind>) -> Self {
+        Self { exit: failure.kind.into(), message: failure.message, help: failure.help }
+    }
+}
+
 impl From<Error> for Failure {
     fn from(error: Error) -> Self {
-        let is_partial = matches!(error, Error::EndedEarly { .. });
-        let failure = Self::from(explain(error));
-        if is_partial { Self { exit: Exit::Partial, ..failure } } else { failure }
+        operation::Failure::<FailureKind>::from(error).into()
     }
 }
 
 impl From<Explanation> for Failure {
     fn from(Explanation { cause, message, help }: Explanation) -> Self {
-        let exit = match cause {
-            Cause::Unreachable => Exit::Unreachable,
-            Cause::WrongLogin | Cause::NotAuthorized => Exit::NotAuthorized,
-            Cause::NotFound => Exit::NotFound,
-            Cause::Other => Exit::Failed,
-        };
-        Self { exit, message, help }
+        Self { exit: FailureKind::from(cause).into(), message, help }
+    }
+}
+
+impl From<chronik_registry_client::Error> for Failure {
+    fn from(error: chronik_registry_client::Error) -> Self {
+        operation::Failure::<FailureKind>::from(error).into()
+    }
+}
+
+impl From<chronik_connect::Error> for Failure {
+    fn from(error: chronik_connect::Error) -> Self {
+        operation::Failure::<FailureKind>::from(error).into()
     }
 }
 

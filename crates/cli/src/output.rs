@@ -1,11 +1,12 @@
 //! Standard output: results as tables, JSON, YAML or by a template.
 
-use chronik_admin::lookup::Unchecked;
 use std::{
     io::{self, IsTerminal, Write},
     time::Duration,
 };
 
+use chronik_admin::lookup::Unchecked;
+pub(crate) use chronik_admin::text::plain;
 use serde::Serialize;
 use serde_json::Value;
 
@@ -171,20 +172,6 @@ pub(crate) fn warn(warnings: &[String]) {
     for warning in warnings {
         write_error(&format!("Warning: {}\n", plain(warning)));
     }
-}
-
-/// Text of others without control characters, except line breaks and tabs. The escapes are valid in JSON and Protobuf.
-pub(crate) fn plain(text: &str) -> String {
-    use std::fmt::Write as _;
-
-    let mut out = String::with_capacity(text.len());
-    for c in text.chars() {
-        match c.is_control() && c != '\n' && c != '\t' {
-            true => _ = write!(out, "\\u{:04x}", u32::from(c)),
-            false => out.push(c),
-        }
-    }
-    out
 }
 
 /// Completes when the reader of standard output has ended.

@@ -2,13 +2,14 @@
 
 use std::path::{Path, PathBuf};
 
+use chronik_admin::service_urls::ServiceUrls;
+use chronik_connect::settings as connect;
 use chronik_env::{Env, env_var};
 use clap::{Args, Subcommand};
 use serde::Serialize;
 
 use crate::{
     columns::{Align, Cell, Column},
-    connect,
     exit::Exit,
     failure::{Failure, Result},
     files,
@@ -229,7 +230,8 @@ fn import(
         })?;
     let protocol = properties.get(security::PROTOCOL).map_or("PLAINTEXT", String::as_str);
     let mut report = format!("Profile {name}: {bootstrap} with {protocol}");
-    if let Some(Ok((urls, _))) = properties.get(registry::URL).map(|url| registry::parse_urls(url))
+    if let Some(Ok(ServiceUrls { urls, .. })) =
+        properties.get(registry::URL).map(|url| registry::parse_urls(url))
     {
         report.push_str(&format!("\nSchema registry: {}", urls.join(",")));
     }

@@ -5,7 +5,6 @@ use std::{collections::BTreeMap, time::Duration};
 use chronik_types::HostPort;
 
 use crate::{
-    connect,
     exit::Exit,
     failure::{Failure, Result},
     registry, security,
@@ -121,7 +120,7 @@ pub(crate) fn check_name(name: &str) -> Result<()> {
         return Ok(());
     }
     if name.starts_with("connect.") {
-        return connect::check_name(name);
+        return Ok(chronik_connect::settings::check_name(name)?);
     }
     let replacement = REPLACEMENTS.iter().find(|(names, _)| names.contains(&name));
     let help = match (replacement, nearest(name, names())) {

@@ -5,11 +5,15 @@
 use std::{sync::Arc, time::Duration};
 
 use base64::{Engine as _, engine::general_purpose::STANDARD};
+use chronik_admin::{
+    service_urls::{self, ServiceUrls},
+    tls,
+};
 use chronik_client::Tokens;
 use chronik_env::Env;
+pub(crate) use chronik_registry_client::HELP_TO_SELECT as HELP;
 use chronik_registry_client::{HttpOptions, Registry};
 use chronik_types::{HostPort, Secret};
-use percent_encoding::percent_decode_str;
 
 use crate::{
     exit::Exit,
@@ -31,9 +35,6 @@ const DEFAULT_PORT: u16 = 8081;
 const GUESSES_MAX: usize = 3;
 /// Time limit at a guessed address, for commands that also work without a registry.
 const GUESS_TIMEOUT: Duration = Duration::from_secs(1);
-
-pub(crate) const HELP: &str =
-    "Name the registry with `--registry URL`, or with schema.registry.url in the profile.";
 
 /// The supported properties.
 pub(crate) const PROPERTIES: &[&str] = &[
@@ -134,7 +135,7 @@ fn guess(brokers: &[HostPort]) -> Vec<String> {
 
 fn configured(env: &Env, properties: &Properties, timeout: Duration) -> Result<HttpOptions> {
     let text = properties.get(URL).map_or("", String::as_str);
-    let (urls, login_of_url) = parse_urls(text)?;
+    let ServiceUrls { urls, login: login_of_url } = parse_urls(text)?;
     let authorization = authorization(properties, login_of_url)?;
     let has_login = authorization.is_some() || inherits_tokens(properties);
     if has_login && !text.contains("://") {
@@ -149,10 +150,10 @@ fn configured(env: &Env, properties: &Properties, timeout: Duration) -> Result<H
         .filter(|(name, _)| *name != URL)
         .filter_map(|(name, value)| Some((name.strip_prefix(PREFIX)?.to_owned(), value.clone())));
     let of_tls: Properties = of_tls.collect();
-    let tls = (!of_tls.is_empty()).then(|| security::resolve_tls(env, &of_tls)).transpose();
+    let tls = (!of_tls.is_empty()).then(|| tls::resolve(env, &of_tls)).transpose();
     let tls = tls.map_err(|failure| Failure {
         message: format!("TLS of the schema registry: {}", failure.message),
-        ..failure
+        ..failure.into()
     })?;
     Ok(HttpOptions { urls, authorization, tokens: None, tls, timeout })
 }
@@ -165,54 +166,9 @@ fn inherits_tokens(properties: &Properties) -> bool {
     has_provider && source.is_some_and(|source| source.eq_ignore_ascii_case("SASL_INHERIT"))
 }
 
-/// The URLs in a list without `USER:PASSWORD@`, and the first such login.
-pub(crate) fn parse_urls(text: &str) -> Result<(Vec<String>, Option<String>)> {
-    parse_urls_of("the schema registry", DEFAULT_PORT, text)
-}
-
-/// The same for any service.
-pub(crate) fn parse_urls_of(
-    service: &str,
-    default_port: u16,
-    text: &str,
-) -> Result<(Vec<String>, Option<String>)> {
-    // A password can contain commas.
-    let separated = match text.contains('@') {
-        true => text.replace(", http", "\nhttp").replace(",http", "\nhttp"),
-        false => text.replace(',', "\n"),
-    };
-
-    let mut urls = Vec::new();
-    let mut login = None;
-    for url in separated.lines().map(str::trim).filter(|url| !url.is_empty()) {
-        let (scheme, rest) = url.split_once("://").unwrap_or(("", url));
-        let (user_info, rest) = rest.rsplit_once('@').unwrap_or(("", rest));
-        let scheme = scheme.to_ascii_lowercase();
-        let rest = rest.trim_end_matches('/');
-        let is_valid = ["", "http", "https"].contains(&scheme.as_str())
-            && !rest.is_empty()
-            && rest.chars().all(|c| c.is_ascii_graphic() && !"?#{}<>$\"".contains(c));
-        if !is_valid {
-            urls.clear();
-            break;
-        }
-
-        if login.is_none() && !user_info.is_empty() {
-            login = Some(percent_decode_str(user_info).decode_utf8_lossy().into_owned());
-        }
-        urls.push(match scheme.as_str() {
-            "" if !rest.contains([':', '/']) => format!("http://{rest}:{default_port}"),
-            "" => format!("http://{rest}"),
-            _ => format!("{scheme}://{rest}"),
-        });
-    }
-
-    if urls.is_empty() {
-        // The text can contain a password.
-        return Err(invalid(format!("the URL of {service} is invalid"))
-            .help("Use http://HOST:PORT or https://HOST:PORT, and separate several by commas."));
-    }
-    Ok((urls, login))
+/// Parses the value of [`URL`].
+pub(crate) fn parse_urls(text: &str) -> Result<ServiceUrls> {
+    Ok(service_urls::parse("the schema registry", DEFAULT_PORT, text)?)
 }
 
 /// The value of the header `Authorization`.

@@ -3,27 +3,26 @@
 mod adopt;
 mod delete;
 mod diff;
-pub(crate) mod file;
+pub(crate) mod file_options;
 mod import;
 pub(crate) mod list;
-pub(crate) mod register;
+mod register;
 mod settings;
 mod show;
 
 use chronik_admin::explanation::Cause;
 use chronik_client::{Client, Topics};
 use chronik_registry::api::SchemaBody;
-use chronik_registry_client::{Error, Registry, Version};
+use chronik_registry_client::{Registry, Version};
 use chronik_types::internal_topics::SCHEMAS;
 use clap::{Args, Subcommand};
 
-pub(crate) use self::settings::parse_level;
 use crate::{
     context::Context,
     exit::Exit,
     failure::{Failure, Result},
     output::plain,
-    registry::{self, OptionalRegistry},
+    registry::OptionalRegistry,
     similarity::nearest,
 };
 
@@ -137,32 +136,4 @@ async fn missing(registry: &Registry, subject: &str, version: Version) -> Failur
         None => "`chronik schema list` shows all subjects.".to_owned(),
     };
     failure(format!("subject {subject} does not exist")).help(help)
-}
-
-impl From<Error> for Failure {
-    fn from(error: Error) -> Self {
-        let (exit, help) = match error.cause {
-            Cause::Unreachable if error.code.is_some() => (Exit::Unreachable, None),
-            Cause::Unreachable if error.may_be_tls => (
-                Exit::Unreachable,
-                Some(
-                    "Check schema.registry.url. schema.registry.ssl.truststore.location names the \
-                     certificates to trust.",
-                ),
-            ),
-            Cause::Unreachable => (Exit::Unreachable, Some(registry::HELP)),
-            Cause::WrongLogin => (
-                Exit::NotAuthorized,
-                Some(
-                    "Set schema.registry.url and basic.auth.user.info=USER:PASSWORD, with -X or \
-                     in the profile.",
-                ),
-            ),
-            Cause::NotAuthorized => (Exit::NotAuthorized, None),
-            Cause::NotFound => (Exit::NotFound, None),
-            Cause::Other if error.is_incompatible() => (Exit::ConditionNotMet, None),
-            Cause::Other => (Exit::Failed, None),
-        };
-        Self { exit, message: plain(&error.message), help: help.map(str::to_owned) }
-    }
 }

@@ -7,7 +7,6 @@ mod delete;
 mod deleted;
 mod describe;
 mod list;
-pub(crate) mod replicas;
 mod restore;
 mod select;
 mod trim;

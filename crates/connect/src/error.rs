@@ -2,7 +2,11 @@
 
 use std::{collections::BTreeMap, fmt};
 
-use chronik_admin::explanation::{Cause, Explanation};
+use chronik_admin::{
+    explanation::{Cause, Explanation},
+    failure::{Failure, FailureKind},
+    text::plain,
+};
 use serde::Deserialize;
 
 use super::secrets::Secrets;
@@ -124,6 +128,16 @@ impl std::error::Error for Error {}
 impl From<Error> for Explanation {
     fn from(error: Error) -> Self {
         Self { cause: error.cause, message: error.message, help: None }
+    }
+}
+
+impl From<Error> for Failure {
+    fn from(error: Error) -> Self {
+        let kind = match error.cause {
+            Cause::Other if !error.invalid_keys.is_empty() => FailureKind::Invalid,
+            cause => cause.into(),
+        };
+        Self { kind, message: plain(&error.message), help: error.help }
     }
 }
 

@@ -1,6 +1,10 @@
 //! The file of a connector: JSON as Connect's API takes it, JSON with only the keys, or Java's properties.
 
+use std::{fmt::Display, path::Path};
+
+use chronik_admin::{failure::Failure, files, text::plain};
 use chronik_config::properties;
+use chronik_env::Env;
 use chronik_schema::json::{self, Comments, Json, Value};
 
 use super::{CLASS, Config, Error, NAME, Result};
@@ -21,6 +25,26 @@ pub struct ConnectorFile {
 }
 
 impl ConnectorFile {
+    /// Reads a file, or standard input for `-`.
+    ///
+    /// # Errors
+    /// It cannot be read, or has none of the formats.
+    pub fn read(env: &Env, path: &Path) -> Result<Self, Failure> {
+        let invalid = |reason: &dyn Display| {
+            Failure::invalid(plain(&format!("{}: {reason}", path.display())))
+        };
+
+        // As properties, most of such a file would be valid, with wrong values.
+        if path.extension().is_some_and(|extension| extension == "yaml" || extension == "yml") {
+            return Err(invalid(
+                &"the file of a connector is JSON or properties; in a setup file, its keys belong in `config`",
+            ));
+        }
+
+        let text = files::read_text(env, path, FILE_BYTES_MAX).map_err(|error| invalid(&error))?;
+        Self::parse(&text).map_err(|error| invalid(&error))
+    }
+
     /// Recognizes the format by the text.
     ///
     /// # Errors

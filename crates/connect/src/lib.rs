@@ -13,7 +13,7 @@
 //!
 //! Names, states and messages are the text of workers. Callers escape them for their output.
 //!
-//! **Not here:** the rights of users (`console`), the settings of clusters (`cli`), the problems of a node (`server`).
+//! **Not here:** the rights of users (`console`), the choice of a cluster for a command (`cli`), the problems of a node (`server`).
 
 mod bad_record;
 mod client;
@@ -25,6 +25,7 @@ mod offsets;
 mod plan;
 mod plugins;
 mod secrets;
+pub mod settings;
 mod state;
 mod subscription;
 mod workers;

@@ -2,9 +2,16 @@
 
 use std::fmt;
 
-use chronik_admin::explanation::{Cause, Explanation};
+use chronik_admin::{
+    explanation::{Cause, Explanation},
+    failure::{Failure, FailureKind},
+    text::plain,
+};
 use chronik_registry::code;
 
+/// The next step if no registry responds.
+pub const HELP_TO_SELECT: &str =
+    "Name the registry with `--registry URL`, or with schema.registry.url in the profile.";
 /// Limit of the text of a response that is not an error of a registry.
 const EXCERPT_CHARS_MAX: usize = 200;
 
@@ -103,6 +110,30 @@ impl std::error::Error for Error {}
 impl From<Error> for Explanation {
     fn from(error: Error) -> Self {
         Self { cause: error.cause, message: error.message, help: None }
+    }
+}
+
+impl From<Error> for Failure {
+    fn from(error: Error) -> Self {
+        let kind = match error.cause {
+            Cause::Other if error.is_incompatible() => FailureKind::ConditionNotMet,
+            cause => cause.into(),
+        };
+        let help = match error.cause {
+            // A registry has sent the error, so its address is right.
+            Cause::Unreachable if error.code.is_some() => None,
+            Cause::Unreachable if error.may_be_tls => Some(
+                "Check schema.registry.url. schema.registry.ssl.truststore.location names the \
+                 certificates to trust.",
+            ),
+            Cause::Unreachable => Some(HELP_TO_SELECT),
+            Cause::WrongLogin => Some(
+                "Set schema.registry.url and basic.auth.user.info=USER:PASSWORD, with -X or \
+                 in the profile.",
+            ),
+            Cause::NotAuthorized | Cause::NotFound | Cause::Other => None,
+        };
+        Self { kind, message: plain(&error.message), help: help.map(str::to_owned) }
     }
 }
 

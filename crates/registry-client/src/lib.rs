@@ -1,29 +1,31 @@
 //! Any schema registry with Confluent's REST API, and records with schemas.
 //!
 //! ```text
-//!  Decoder, import ─► Registry ─► Transport: HTTP, or the registry of the same process
+//!  Decoder, import, registration of a file ─► Registry ─► Transport: HTTP, or the registry of the same process
 //! ```
 //!
 //! Names, schemas and messages are the text of users and other programs. Callers escape them for their output.
 //!
-//! **Not here:** the formats (`schema`), the bodies of the API (`registry`), schema files (`cli`).
+//! **Not here:** the formats (`schema`), the bodies of the API (`registry`).
 
 mod client;
 mod decoder;
 mod encoder;
 mod error;
+pub mod file;
 mod http;
-use chronik_admin::lookup::Lookup;
-
 pub mod import;
 mod references;
+pub mod registration;
 pub mod text;
+
+use chronik_admin::lookup::Lookup;
 
 pub use self::{
     client::{Registry, Request, Transport, Version},
     decoder::{Decoded, Decoder, Part, Undecoded},
     encoder::Encoder,
-    error::{Error, Result},
+    error::{Error, HELP_TO_SELECT, Result},
     http::HttpOptions,
     references::{Dependency, context_of, format_of, parse, referenced_subject},
 };

@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use chronik_broker::Node;
 use chronik_config::NodeConfig;
-use chronik_connect::{Cluster, ConnectorHealth};
+use chronik_connect::{Cluster, ConnectorHealth, settings};
 use chronik_env::Env;
 use tokio::time::sleep;
 
@@ -20,8 +20,7 @@ const CONFIRMATION_PAUSE: Duration = Duration::from_secs(5);
 pub(crate) fn clusters(env: &Env, config: &NodeConfig) -> Result<Vec<Cluster>, String> {
     let properties =
         config.connect.iter().map(|(key, value)| (key.clone(), value.expose().to_owned()));
-    chronik_cli::connect_clusters(env, &properties.collect(), TIMEOUT)
-        .map_err(|failure| failure.to_string())
+    settings::clusters(env, &properties.collect(), TIMEOUT).map_err(|failure| failure.to_string())
 }
 
 /// Reports the problems of a cluster until the node stops.

@@ -13,7 +13,9 @@ use chronik_admin::{
 use chronik_client::{Client, Results};
 use chronik_connect as connect;
 use chronik_registry::api::{Config, Level, Mode};
-use chronik_registry_client::{self as registry_client, Registry};
+use chronik_registry_client::{
+    self as registry_client, Registry, file::SchemaFile, registration::register,
+};
 use chronik_security::{
     acl::{Acl, AclIndex, Permission},
     sasl::ScramMechanism,
@@ -26,7 +28,6 @@ use crate::{
     failure::{Failure, Result},
     output::plain,
     output::warn,
-    schema::{file::SchemaFile, register::register},
     style,
 };
 

@@ -16,7 +16,6 @@ use super::{
     values::Difference,
 };
 use crate::{
-    connector::read_file,
     exit::Exit,
     failure::{Failure, Result},
     output::plain,
@@ -157,7 +156,7 @@ fn read(env: &Env, file: &WantedFile, wanted: &WantedConnector) -> Result<Connec
     let mut connector = wanted
         .file
         .as_ref()
-        .map(|path| read_file(env, &file.resolve(path)))
+        .map(|path| ConnectorFile::read(env, &file.resolve(path)))
         .transpose()?
         .unwrap_or_default();
     for (key, value) in &wanted.config {

@@ -6,7 +6,11 @@ use std::{
 };
 
 use chronik_registry::api::Level;
-use chronik_registry_client::{Registry, Version};
+use chronik_registry_client::{
+    Registry, Version,
+    file::{ReadOptions, SchemaFile},
+    registration::{examine_after, parse_level},
+};
 
 use super::{
     Mode, Planner,
@@ -18,11 +22,6 @@ use super::{
 use crate::{
     exit::Exit,
     failure::{Failure, Result},
-    schema::{
-        file::{FileOptions, SchemaFile},
-        parse_level,
-        register::examine_after,
-    },
 };
 
 /// What earlier entries of the file will have changed in a subject when the next one is registered.
@@ -59,9 +58,9 @@ impl Planner<'_> {
             }
 
             let env = self.client.env();
-            let options = FileOptions::default();
+            let options = ReadOptions::default();
             let schema =
-                SchemaFile::read(env, Some(registry), &file.resolve(path), subject, &options)
+                SchemaFile::read(env, Some(registry), &file.resolve(path), subject, options)
                     .await?;
             named.extend(schema.subjects().map(str::to_owned));
 

@@ -7,7 +7,9 @@ use chronik_admin::undo;
 use chronik_admin::{
     lookup::{Lookup, Unchecked},
     losses::extends_retention,
-    mirrors, reassignments,
+    mirrors,
+    moves::resize,
+    reassignments,
     rights::{self, Right},
 };
 use chronik_client::{Client, Error, Metadata, PartitionName, Topic, Topics};
@@ -23,7 +25,6 @@ use crate::{
     reassignment::Moves,
     settings::{self, Setting, Target},
     style,
-    topic::replicas,
 };
 
 /// One difference between the file and the cluster.
@@ -364,8 +365,8 @@ async fn plan_moves<'a>(
 ) -> Result<Moves<'a>> {
     let want = wanted.iter().find(|want| want.name == topic);
     let configs = want.map(|want| want.config.pairs()).unwrap_or_default();
-    let request = replicas::Request { topics: &[topic], count, configs: &configs, throttle: None };
-    replicas::plan(context, client, request).await
+    let request = resize::Request { topics: &[topic], count, configs: &configs, throttle: None };
+    Ok(resize::plan(context, client, request).await?)
 }
 
 /// Only a command, which has a context, moves replicas.
@@ -379,7 +380,7 @@ pub(super) async fn apply(
         Change::SetReplicas { topic, new, .. } => {
             let Some(context) = context else { return Ok(()) };
             let moves = plan_moves(context, client, wanted, &topic, new).await?;
-            return moves.start().await?.complete().await;
+            return Ok(moves.start().await?.complete().await?);
         }
         Change::Create { topic, partitions, replicas, config } => {
             let topic = NewTopic { name: topic, partitions, replicas, configs: config };

@@ -83,7 +83,7 @@ async fn drain(context: &Context, client: &Client, args: &DrainArgs, yes: bool) 
     moves.leaving = Some(node);
     if dry_run {
         context.output.message(&moves.plan())?;
-        return moves.result();
+        return Ok(moves.result()?);
     }
     let effect = format!("{} of node {node} to other brokers.", moves.partitions());
     context.confirm_change(&format!("Move {effect}"), yes)?;
@@ -93,10 +93,10 @@ async fn drain(context: &Context, client: &Client, args: &DrainArgs, yes: bool) 
     let moves = moves.start().await?;
     context.output.message(&format!("Moving {effect}\n"))?;
     if args.wait {
-        return moves.complete().await;
+        return Ok(moves.complete().await?);
     }
     context.output.note("The same command with `--wait` shows the progress.");
-    moves.result()
+    Ok(moves.result()?)
 }
 
 /// Ends the claim of a new node to its share, with which the controller would fill it again.

@@ -5,9 +5,8 @@ use std::{collections::BTreeMap, path::Path};
 use chronik_admin::command_line::command;
 use chronik_connect::{
     self as api, Action, ConnectorDifference, ConnectorFile, ConnectorHealth, ConnectorSummary,
-    FILE_BYTES_MAX, Plan,
+    Plan,
 };
-use chronik_env::Env;
 
 use super::{Named, show::line};
 use crate::{
@@ -16,23 +15,8 @@ use crate::{
     context::Context,
     exit::Exit,
     failure::{Failure, Result},
-    files,
     settings::parse_assignment,
 };
-
-pub(crate) fn read_file(env: &Env, path: &Path) -> Result<ConnectorFile> {
-    let invalid = |reason: &dyn std::fmt::Display| {
-        Failure::new(Exit::Configuration, line(&format!("{}: {reason}", path.display())))
-    };
-    // As properties, most of such a file would be valid, with wrong values.
-    if path.extension().is_some_and(|extension| extension == "yaml" || extension == "yml") {
-        return Err(invalid(
-            &"the file of a connector is JSON or properties; in a setup file, its keys belong in `config`",
-        ));
-    }
-    let text = files::read_text(env, path, FILE_BYTES_MAX).map_err(|error| invalid(&error))?;
-    ConnectorFile::parse(&text).map_err(|error| invalid(&error))
-}
 
 pub(super) async fn create(
     context: &Context,
@@ -40,7 +24,7 @@ pub(super) async fn create(
     name: Option<&str>,
     options: &ChangeArgs,
 ) -> Result<()> {
-    let mut file = read_file(&context.env, path)?;
+    let mut file = ConnectorFile::read(&context.env, path)?;
     if let Some(name) = name {
         file.set_name(name);
     }

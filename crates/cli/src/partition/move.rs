@@ -104,12 +104,12 @@ pub(super) async fn run(context: &Context, args: &MoveArgs) -> Result<()> {
     let plan = moves.plan();
     if args.dry_run {
         context.output.message(&plan)?;
-        return moves.result();
+        return Ok(moves.result()?);
     }
     context.confirm_change(plan.trim_end(), args.yes)?;
     let moves = moves.start().await?;
     context.output.message(&plan)?;
-    moves.complete().await
+    Ok(moves.complete().await?)
 }
 
 async fn check_brokers(client: &Client, args: &MoveArgs) -> Result<()> {

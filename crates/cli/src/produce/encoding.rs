@@ -9,7 +9,9 @@ use chronik_records::{
     formats::{Format, Formats},
     tombstones::KeyEncoding,
 };
-use chronik_registry_client::{Encoder, Part, Registry, Version};
+use chronik_registry_client::{
+    Encoder, Part, Registry, Version, file::SchemaFile, registration as register,
+};
 use chronik_schema::framing::SchemaId;
 use clap::Args;
 
@@ -20,11 +22,7 @@ use crate::{
     failure::{Failure, Result},
     output::plain,
     records::decode::format_parser,
-    schema::{
-        self,
-        file::{FileOptions, SchemaFile},
-        parse_subject, register,
-    },
+    schema::{self, file_options::FileOptions, parse_subject},
 };
 
 /// The options of `produce` for schemas and formats.

@@ -14,7 +14,7 @@ use chronik_records::{
     formats::{self, Formats},
     select::Selector,
 };
-use chronik_registry_client::{Decoder, Part, Undecoded};
+use chronik_registry_client::{Decoder, Part, Undecoded, file::SchemaFile};
 use chronik_schema::{
     Format, Schema,
     framing::{Payload, SchemaId},
@@ -31,7 +31,7 @@ use crate::{
     output::plain,
     records::print::RecordPrinter,
     registry::OptionalRegistry,
-    schema::file::{FileOptions, SchemaFile},
+    schema::file_options::FileOptions,
 };
 
 /// Limit of the messages about values that are not decoded automatically.

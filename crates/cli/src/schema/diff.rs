@@ -4,6 +4,8 @@ use std::{fmt::Write as _, path::Path};
 
 use chronik_registry_client::{
     Registry, Version,
+    file::SchemaFile,
+    registration::{Named, Reason, policy, reasons},
     text::{self, Line},
 };
 use chronik_schema::{Policy, Schema};
@@ -11,12 +13,7 @@ use clap::Args;
 use clap_complete::ArgValueCandidates;
 use serde::Serialize;
 
-use super::{
-    file::{FileOptions, SchemaFile},
-    parse_subject, plain,
-    register::{Named, Reason, policy, reasons},
-    require,
-};
+use super::{file_options::FileOptions, parse_subject, plain, require};
 use crate::{
     completion,
     context::Context,

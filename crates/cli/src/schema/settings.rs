@@ -1,6 +1,7 @@
 //! `chronik schema compatibility` and `chronik schema mode`.
 
 use chronik_registry::api::{Config, Level, Mode};
+use chronik_registry_client::registration::parse_level;
 use chronik_registry_client::{Registry, context_of};
 use clap::Args;
 use clap_complete::{ArgValueCandidates, CompletionCandidate};
@@ -55,10 +56,6 @@ struct ScopeArgs {
 
 fn candidates(values: &[impl ToString]) -> Vec<CompletionCandidate> {
     values.iter().map(|value| CompletionCandidate::new(value.to_string())).collect()
-}
-
-pub(crate) fn parse_level(text: &str) -> Result<Level, String> {
-    text.replace('-', "_").parse().map_err(|error: chronik_registry::Error| error.message)
 }
 
 fn parse_mode(text: &str) -> Result<Mode, &'static str> {

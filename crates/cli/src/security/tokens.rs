@@ -2,12 +2,13 @@
 
 use std::{net::IpAddr, path::Path};
 
+use chronik_admin::tls::read_store;
 use chronik_client::{AwsLogin, PersonalLogin, TokenSource, oidc::OidcClient};
 use chronik_env::{Env, env_var, store::AwsKey};
 use chronik_security::{key_store::parse_store, sasl::LoginParameters};
 use chronik_types::{HostPort, Secret};
 
-use super::{expand_login_module, invalid, read_store};
+use super::{expand_login_module, invalid};
 use crate::{failure::Result, profile::login_file, properties::Properties};
 
 pub(crate) const ISSUER: &str = "sasl.oauthbearer.issuer";

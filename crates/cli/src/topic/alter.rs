@@ -1,10 +1,10 @@
 //! `chronik topic alter`.
 
-use chronik_admin::{losses, throttle, topics::add_partitions};
+use chronik_admin::{losses, moves::resize, throttle, topics::add_partitions};
 use chronik_client::{Client, Topic};
 use clap::Args;
 
-use super::{replicas, select::Selection};
+use super::select::Selection;
 use crate::{
     context::Context,
     failure::{Failure, Result},
@@ -57,7 +57,7 @@ pub(super) async fn run(context: &Context, args: &AlterArgs) -> Result<()> {
             plan.push(format!(
                 "{}: {} -> {count}",
                 topic.name,
-                plural(replicas::count(topic), "replica")
+                plural(resize::count(topic), "replica")
             ));
         }
         plan.extend(
@@ -76,13 +76,13 @@ pub(super) async fn run(context: &Context, args: &AlterArgs) -> Result<()> {
         // min.insync.replicas needs the new replicas.
         alter_all(&client, &topics, args, true).await?;
         let names: Vec<&str> = topics.iter().map(|topic| &*topic.name).collect();
-        let request = replicas::Request {
+        let request = resize::Request {
             topics: &names,
             count: count.into(),
             configs: &args.configs,
             throttle: args.throttle,
         };
-        moves = Some(replicas::plan(context, &client, request).await?);
+        moves = Some(resize::plan(context, &client, request).await?);
     }
     match args.dry_run {
         true => warn(&warnings),

@@ -55,7 +55,7 @@ fn names(keys: impl Iterator<Item = &'static ConfigKey>) -> Vec<&'static str> {
 
 const NONE: [&str; 0] = [];
 const SETUP: &str = "server/src/setup.rs";
-const CONNECT: &str = "cli/src/connect.rs";
+const CONNECT: &str = "connect/src/settings.rs";
 /// The typed values of groups.
 const GROUP_CONFIG: &str = "config-keys/src/group_config.rs";
 

@@ -1,41 +1,47 @@
-//! Changes of the number of replicas, for `topic alter` and `topic apply`.
+//! Changes of the number of replicas, for `topic alter` and `apply`.
 
-use chronik_admin::{lookup::Unchecked, placement::Placement, reassignments};
 use chronik_client::{Client, Topic};
 
+use super::Moves;
 use crate::{
-    context::Context,
-    exit::Exit,
-    failure::{Failure, Result},
-    output::warn,
-    reassignment::Moves,
+    failure::{Failure, FailureKind, Result},
+    lookup::Unchecked,
+    observer::Observer,
+    placement::Placement,
+    reassignments,
     units::plural,
 };
 
 const MIN_IN_SYNC: &str = "min.insync.replicas";
 
 /// A new number of replicas.
-pub(crate) struct Request<'a> {
+pub struct Request<'a> {
+    /// The names of the topics.
     pub topics: &'a [&'a str],
+    /// The replicas that each of their partitions will have.
     pub count: usize,
     /// The settings that the same command changes.
     pub configs: &'a [(String, String)],
+    /// The limit of the traffic, in bytes per second.
     pub throttle: Option<u64>,
 }
 
 /// The lowest number of replicas of a partition.
-pub(crate) fn count(topic: &Topic) -> usize {
+pub fn count(topic: &Topic) -> usize {
     topic.partitions.iter().map(|partition| partition.replicas.len()).min().unwrap_or(0)
 }
 
-/// The moves for a request. Fails if there are too few brokers, or if fewer copies than required would remain.
-pub(crate) async fn plan<'a>(
-    context: &'a Context,
+/// The moves for a request.
+///
+/// # Errors
+/// There are too few brokers, or fewer copies than required would remain.
+pub async fn plan<'a>(
+    observer: &'a dyn Observer,
     client: &'a Client,
     request: Request<'_>,
 ) -> Result<Moves<'a>> {
     let Request { topics, count, configs, throttle } = request;
-    let not_met = |text: String| Failure::new(Exit::ConditionNotMet, text);
+    let not_met = |text: String| Failure::new(FailureKind::ConditionNotMet, text);
     let placement = Placement::read(client).await?;
     let moves = placement.resize(topics, count);
 
@@ -54,7 +60,7 @@ pub(crate) async fn plan<'a>(
 
     let mut unchecked = Unchecked::default();
     let minimums = reassignments::min_in_sync(client, &moves, &mut unchecked).await?;
-    warn(&unchecked.warnings());
+    observer.warn(&unchecked.warnings());
 
     let requested = configs.iter().rfind(|(key, _)| key == MIN_IN_SYNC);
     let requested = requested.and_then(|(_, value)| value.parse().ok());
@@ -69,5 +75,5 @@ pub(crate) async fn plan<'a>(
             )));
         }
     }
-    Moves::checked(context, client, moves, throttle).await
+    Moves::checked(observer, client, moves, throttle).await
 }

@@ -8,6 +8,7 @@ use std::{
     path::{Component, Path, PathBuf},
 };
 
+use chronik_admin::failure::{Failure, FailureKind, Result};
 use chronik_env::Env;
 use chronik_schema::{
     Format,
@@ -16,10 +17,6 @@ use chronik_schema::{
 use regex::Regex;
 
 use super::{content::read_text, invalid};
-use crate::{
-    exit::Exit,
-    failure::{Failure, Result},
-};
 
 /// The files of Protobuf that registries and clients contain.
 const BUILT_IN: [&str; 3] = ["google/protobuf/", "google/type/", "confluent/"];
@@ -133,7 +130,8 @@ pub(super) struct Finder<'a> {
 impl<'a> Finder<'a> {
     pub fn new(env: &'a Env, format: Format, file: &Path, includes: &[PathBuf]) -> Result<Self> {
         for directory in includes {
-            let failed = |error| Failure { exit: Exit::NotFound, ..invalid(directory, error) };
+            let failed =
+                |error| Failure { kind: FailureKind::NotFound, ..invalid(directory, error) };
             env.disk.read_dir(directory).map_err(failed)?;
         }
         let roots = includes.iter().cloned().chain([directory_of(file).to_owned()]).collect();

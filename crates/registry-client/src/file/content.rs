@@ -2,20 +2,18 @@
 
 use std::{io::ErrorKind, path::Path};
 
+use chronik_admin::{
+    failure::{Failure, FailureKind, Result},
+    files,
+};
 use chronik_env::Env;
 use chronik_registry::api::Reference;
 use chronik_schema::{
     Format,
     json::{self, Comments, Json},
 };
-use clap::ValueEnum;
 
 use super::invalid;
-use crate::{
-    exit::Exit,
-    failure::{Failure, Result},
-    files,
-};
 
 /// The limit of a request, in UTF-16.
 const FILE_BYTES_MAX: u64 = 8 << 20;
@@ -28,16 +26,6 @@ const AVRO_TYPES: &[&str] =
     &["record", "enum", "fixed", "map", "int", "long", "float", "double", "bytes"];
 const JSON_TYPES: &[&str] = &["object", "integer", "number"];
 
-/// The value of `--type`.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, ValueEnum)]
-pub(super) enum FileFormat {
-    Avro,
-    #[value(alias = "proto")]
-    Protobuf,
-    #[value(aliases = ["json-schema", "jsonschema"])]
-    Json,
-}
-
 pub(super) struct Content {
     pub format: Format,
     pub text: String,
@@ -48,18 +36,13 @@ pub(super) struct Content {
 /// The text with the line breaks of Unix.
 pub(super) fn read_text(env: &Env, path: &Path) -> Result<String> {
     let text = files::read_text(env, path, FILE_BYTES_MAX).map_err(|error| match error.kind() {
-        ErrorKind::NotFound => Failure { exit: Exit::NotFound, ..invalid(path, error) },
+        ErrorKind::NotFound => Failure { kind: FailureKind::NotFound, ..invalid(path, error) },
         _ => invalid(path, error),
     })?;
     Ok(text.replace("\r\n", "\n").replace('\r', "\n"))
 }
 
-pub(super) fn read(env: &Env, path: &Path, chosen: Option<FileFormat>) -> Result<Content> {
-    let chosen = chosen.map(|format| match format {
-        FileFormat::Avro => Format::Avro,
-        FileFormat::Protobuf => Format::Protobuf,
-        FileFormat::Json => Format::Json,
-    });
+pub(super) fn read(env: &Env, path: &Path, chosen: Option<Format>) -> Result<Content> {
     let extension = path.extension().unwrap_or_default().to_string_lossy().to_lowercase();
     interpret(read_text(env, path)?, &extension, chosen).map_err(|cause| invalid(path, cause))
 }

@@ -10,51 +10,38 @@ use std::{
     path::{Path, PathBuf},
 };
 
-use chronik_admin::explanation::Cause;
+use chronik_admin::{
+    explanation::Cause,
+    failure::{Failure, Result},
+    text::plain,
+};
 use chronik_env::Env;
 use chronik_registry::api::{Reference, SchemaBody};
-use chronik_registry_client::{self as registry_client, Dependency, Registry, Version, context_of};
 use chronik_schema::{
     Checks, Format, Schema,
     limits::{DEPTH_MAX, REFERENCES_MAX},
 };
-use clap::Args;
 
-use self::{content::FileFormat, imports::Finder};
-use super::plain;
-use crate::failure::{Failure, Result};
-
-/// Options of commands that read schema files.
-#[derive(Args, Debug, Default, PartialEq, Eq)]
-pub(crate) struct FileOptions {
-    /// The format of the schema file [default: by its content]
-    #[arg(long = "type", value_name = "FORMAT", ignore_case = true)]
-    file_format: Option<FileFormat>,
-    /// Also search this directory for imported files; can be repeated
-    #[arg(short = 'I', long = "include", value_name = "DIR")]
-    includes: Vec<PathBuf>,
-    /// Take an import from the registry, by default its latest version; can be repeated
-    #[arg(long = "reference", value_name = "NAME=SUBJECT[:VERSION]", value_parser = parse_reference)]
-    references: Vec<Reference>,
-}
+use self::imports::Finder;
+use crate::{Dependency, Registry, Version, context_of};
 
 /// The version of a reference that stands for the latest.
-const LATEST: i32 = -1;
+pub const LATEST: i32 = -1;
 
-fn parse_reference(text: &str) -> Result<Reference, &'static str> {
-    let parts = text.split_once('=').filter(|(name, rest)| !name.is_empty() && !rest.is_empty());
-    let (name, rest) = parts.ok_or("expected NAME=SUBJECT or NAME=SUBJECT:VERSION")?;
-    let (subject, version) =
-        match rest.rsplit_once(':').map(|(subject, end)| (subject, end.parse())) {
-            Some((subject, Ok(Version::Number(number)))) => (subject, number),
-            Some((subject, Ok(Version::Latest))) => (subject, LATEST),
-            _ => (rest, LATEST),
-        };
-    Ok(Reference { name: name.to_owned(), subject: subject.to_owned(), version })
+/// What a user can add to the name of a file.
+#[derive(Debug, Default)]
+pub struct ReadOptions {
+    /// `None` recognizes the format by the content.
+    pub format: Option<Format>,
+    /// Further directories with imported files.
+    pub includes: Vec<PathBuf>,
+    /// Imports that come from the registry. Their version can be [`LATEST`].
+    pub references: Vec<Reference>,
 }
 
 /// A file that the user has named.
-pub(crate) struct SchemaFile {
+pub struct SchemaFile {
+    /// The file itself.
     pub main: Source,
     /// The files that it imports, each after its own imports.
     pub(super) imports: Vec<Source>,
@@ -63,10 +50,12 @@ pub(crate) struct SchemaFile {
 }
 
 /// One valid file.
-pub(crate) struct Source {
+pub struct Source {
     /// The path, for messages.
     pub file: String,
+    /// The subject that it belongs to.
     pub subject: String,
+    /// Its content, with its imports resolved.
     pub schema: Schema,
     /// The name under which it is imported.
     pub(super) name: String,
@@ -110,14 +99,18 @@ impl SchemaFile {
     }
 
     /// Reads and checks the file for a subject. Imports without a file are searched in the registry.
+    ///
+    /// # Errors
+    /// The file or one of its imports is missing or invalid.
     pub async fn read(
         env: &Env,
         registry: Option<&Registry>,
         path: &Path,
         subject: &str,
-        options: &FileOptions,
+        options: impl Into<ReadOptions>,
     ) -> Result<Self> {
-        let content = content::read(env, path, options.file_format)?;
+        let options = options.into();
+        let content = content::read(env, path, options.format)?;
         let mut reader = Reader {
             env,
             registry,
@@ -188,7 +181,7 @@ impl Reader<'_> {
         }
         self.open.pop();
 
-        let parsed = registry_client::parse(self.format, &text, &self.dependencies, Checks::New);
+        let parsed = crate::parse(self.format, &text, &self.dependencies, Checks::New);
         let schema = parsed.map_err(|error| match missing.is_empty() {
             true => invalid(path, error),
             false => invalid(path, error).help(plain(&format!(
@@ -244,12 +237,11 @@ impl Reader<'_> {
     }
 
     /// Adds a version of the registry, and all that it references.
-    async fn add_reference(&mut self, mut reference: Reference) -> registry_client::Result<()> {
-        let no_registry =
-            || registry_client::Error::new(Cause::Other, "there is no schema registry");
+    async fn add_reference(&mut self, mut reference: Reference) -> crate::Result<()> {
+        let no_registry = || crate::Error::new(Cause::Other, "there is no schema registry");
         let registry = self.registry.ok_or_else(no_registry)?;
         if reference.version < 1 {
-            let subject = registry_client::referenced_subject(self.context, &reference);
+            let subject = crate::referenced_subject(self.context, &reference);
             let latest = registry.version(&subject, Version::Latest).await?;
             reference.version = latest.version.unwrap_or(LATEST);
         }
