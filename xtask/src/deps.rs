@@ -60,6 +60,10 @@ const ALLOWED: &[(&str, &[&str])] = &[
         ],
     ),
     (
+        "apply",
+        &["types", "env", "security", "client", "admin", "registry", "registry-client", "connect"],
+    ),
+    (
         "cli",
         &[
             "types",
@@ -73,6 +77,7 @@ const ALLOWED: &[(&str, &[&str])] = &[
             "registry-client",
             "records",
             "connect",
+            "apply",
             "schema",
             "registry",
             "table",
@@ -228,6 +233,7 @@ const ALLOWED: &[(&str, &[&str])] = &[
             "admin",
             "registry-client",
             "connect",
+            "apply",
             "cli",
             "console",
             "rest",

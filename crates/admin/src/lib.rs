@@ -6,7 +6,7 @@
 //! could not be checked.
 //!
 //! **Not here:** routing and retries (`client`), records (`records`), schemas (`registry-client`), Kafka Connect (`connect`),
-//! tables and confirmations (`cli`), time series (`console`).
+//! setup files (`apply`), tables and confirmations (`cli`), time series (`console`).
 
 pub mod acls;
 pub mod command_line;

@@ -1,53 +1,20 @@
-//! `chronik apply` and `chronik topic apply`: change a cluster so that it matches a file.
-//!
-//! **Invariants**
-//! - Nothing is changed before the whole file is read and compared.
-//! - Only `--prune` deletes or resets, only what a section of the file could name, and only after all other changes have succeeded.
-//! - The new values of a topic or group are set together. A policy without its retention could delete records.
-//! - No step permits what neither the old nor the new rights permit. Roles have two exceptions, because no request changes
-//!   more than one role: a role whose members and entries both change, which causes a warning, and a member of several roles that each
-//!   allow and deny. The change that ends the right to alter the cluster is a third one, because no step can follow it.
-//! - The user who runs the command keeps its rights and its password until all other changes have succeeded.
+//! `chronik apply` and `chronik topic apply`: show the differences between a file and a cluster, ask, and apply them.
 
-mod access;
-mod change;
-mod command;
-mod connectors;
-mod file;
-mod limits;
-mod own_rights;
-mod roles;
-mod schemas;
-mod topics;
-mod values;
+use std::path::PathBuf;
 
-use std::{
-    fmt,
-    mem::take,
-    path::{Path, PathBuf},
-    sync::Arc,
-};
-
-use chronik_admin::lookup::Unchecked;
-use chronik_client::{Client, ConnectionOptions, Topic};
-use chronik_connect::{self as connect, Cluster};
-use chronik_env::Env;
-use chronik_registry_client::Registry;
-use chronik_security::acl::{Acl, Roles};
+use chronik_admin::losses;
+use chronik_apply::{Kind, Line, Mode, Plan, Services, Setup};
+use chronik_client::Client;
 use clap::Args;
-use serde::Serialize;
 
-pub(crate) use self::command::{run, run_for_topics};
-use self::{
-    change::{Action, Keys, Kind, RightsEffect},
-    file::WantedFile,
-};
 use crate::{
+    connect,
     context::Context,
     exit::Exit,
     failure::{Failure, Result},
     output::warn,
-    settings::Target,
+    style,
+    units::plural,
 };
 
 pub(crate) const HELP: &str = "\
@@ -90,364 +57,128 @@ pub struct ApplyArgs {
     yes: bool,
 }
 
-#[derive(Clone, Copy, PartialEq, Eq)]
-enum Mode {
-    Add,
-    Prune,
-    /// Only creates what is missing. A restart must not revert a retention or a password that an operator has changed.
-    Start,
+/// The changes that need a confirmation.
+#[derive(Clone, Copy)]
+enum Confirmed {
+    Deletions,
+    DeletionsAndResets,
 }
 
-#[derive(Serialize)]
-#[serde(untagged)]
-enum Change {
-    Topic(topics::Change),
-    Other(change::Change),
+/// `topic apply`.
+pub(crate) async fn run_for_topics(context: &Context, args: &ApplyArgs) -> Result<()> {
+    let setup = Setup::read(&context.env, &args.file)?;
+    if !setup.has_only_topics() {
+        let message = format!("{} has more than topics", args.file.display());
+        return Err(Failure::new(Exit::Configuration, message).help("Use `chronik apply`."));
+    }
+
+    // Scripts rely on it that this command resets settings without a confirmation.
+    run_with(context, args, &setup, Confirmed::Deletions).await
 }
 
-impl Change {
-    fn is_deletion(&self) -> bool {
-        match self {
-            Self::Topic(change) => matches!(change, topics::Change::Delete { .. }),
-            Self::Other(change) => change.kind == Kind::Delete,
-        }
-    }
-
-    /// A deletion, or a return to a default, with which a retention can delete records.
-    fn is_removal(&self) -> bool {
-        self.is_deletion()
-            || match self {
-                Self::Topic(change) => matches!(change, topics::Change::Set { new: None, .. }),
-                Self::Other(change) => change.is_reset(),
-            }
-    }
-
-    fn rights_effect(&self) -> Option<RightsEffect> {
-        let Self::Other(change) = self else { return None };
-        change.rights_effect()
-    }
-
-    fn is_last(&self) -> bool {
-        matches!(self, Self::Other(change) if change.is_last)
-    }
-
-    fn entries(&self) -> &[Acl] {
-        let Self::Other(change) = self else { return &[] };
-        change.entries()
-    }
-
-    fn connector(&self) -> Option<Arc<connect::Plan>> {
-        let Self::Other(change) = self else { return None };
-        change.connector()
-    }
-
-    fn into_other(self) -> Option<change::Change> {
-        let Self::Other(change) = self else { return None };
-        Some(change)
-    }
-
-    fn settings(&self) -> Option<(Target, Keys)> {
-        match self {
-            Self::Topic(topics::Change::Set { topic, key, new, .. }) => {
-                Some((Target::Topic(topic.clone()), vec![(key.clone(), new.clone())]))
-            }
-            Self::Topic(_) => None,
-            Self::Other(change) => change.settings(),
-        }
-    }
-
-    /// One change for the keys or the entries of both, if they belong together.
-    fn merge(&self, next: &Self) -> Option<Self> {
-        if let (Self::Other(one), Self::Other(other)) = (self, next)
-            && let Some(merged) = one.merge_last(other)
-        {
-            return Some(merged.into());
-        }
-
-        let ((target, keys), (other, more)) = self.settings().zip(next.settings())?;
-        (target == other && self.is_removal() == next.is_removal()).then(|| {
-            Self::Other(change::Change::new(
-                Kind::Set,
-                target.to_string(),
-                Action::SetKeys(target, [keys, more].concat()),
-            ))
-        })
-    }
-
-    /// The line of the change, without colors.
-    fn plain(&self) -> String {
-        anstream::adapter::strip_str(&self.to_string()).to_string()
-    }
+pub(crate) async fn run(context: &Context, args: &ApplyArgs) -> Result<()> {
+    let setup = Setup::read(&context.env, &args.file)?;
+    run_with(context, args, &setup, Confirmed::DeletionsAndResets).await
 }
 
-impl From<topics::Change> for Change {
-    fn from(change: topics::Change) -> Self {
-        Self::Topic(change)
+async fn run_with(
+    context: &Context,
+    args: &ApplyArgs,
+    setup: &Setup,
+    confirmed: Confirmed,
+) -> Result<()> {
+    let client = context.client().await?;
+    let registry = setup.needs_registry().then(|| context.registry()).transpose()?;
+    let connect =
+        if setup.needs_connect() { connect::required(context).await? } else { Vec::new() };
+    let services = Services {
+        client: &client,
+        connection: context.connection_options(),
+        registry: registry.as_ref(),
+        connect: &connect,
+    };
+
+    let mode = if args.prune { Mode::Prune } else { Mode::Add };
+    let plan = setup.plan(services, mode).await?;
+    show(context, &client, &plan).await?;
+    let risks = plan.risks_of_settings(&client).await;
+    if args.dry_run {
+        warn(&risks);
+        return Ok(setup.validate(context, &client, plan).await?);
     }
+
+    let has_changes = plan.has_changes();
+    if !has_changes && plan.uncompared_passwords() == 0 {
+        return Ok(());
+    }
+    setup.check_before_resets(context, services, &plan).await?;
+
+    let deletions = plan.deletions();
+    let resets = match confirmed {
+        Confirmed::Deletions => 0,
+        Confirmed::DeletionsAndResets => plan.resets(),
+    };
+    match deletions + resets {
+        0 => context.confirm_risks("Apply these changes.", &risks, args.yes)?,
+        losses => {
+            warn(&risks);
+            context.confirm_loss(
+                &summary(setup, deletions, resets),
+                &losses.to_string(),
+                args.yes,
+            )?;
+        }
+    }
+
+    setup.execute(context, &client, plan).await?;
+    if has_changes {
+        context.output.note("Applied.");
+    }
+    Ok(())
 }
 
-impl From<change::Change> for Change {
-    fn from(change: change::Change) -> Self {
-        Self::Other(change)
+async fn show(context: &Context, client: &Client, plan: &Plan) -> Result<()> {
+    let output = &context.output;
+    if !plan.has_changes() {
+        output.note("No differences.");
     }
+    output.object(&plan.changes(), || plan.lines().map(colored).collect())?;
+
+    if plan.uncompared_passwords() > 0 {
+        let count = plural(plan.uncompared_passwords(), "password");
+        output.note(&format!(
+            "{count} cannot be compared without a login with SCRAM, and will be set again."
+        ));
+    }
+    warn(plan.warnings());
+    if !plan.deleted_topics().is_empty() {
+        output.note(&losses::of_topics(client, plan.deleted_topics()).await);
+    }
+    Ok(())
 }
 
-impl fmt::Display for Change {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        match self {
-            Self::Topic(change) => change.fmt(f),
-            Self::Other(change) => change.fmt(f),
-        }
-    }
+fn colored(line: Line) -> String {
+    let style = match line.kind {
+        Kind::Create => style::GOOD,
+        Kind::Set => style::WARN,
+        Kind::Delete => style::BAD,
+    };
+    format!("{style}{}{style:#}{}\n", line.heading, line.details)
 }
 
-/// The changes as they are sent.
-fn requests(changes: impl IntoIterator<Item = Change>) -> Vec<Change> {
-    let mut requests: Vec<Change> = Vec::new();
-    for change in changes
-        .into_iter()
-        .filter(|change| !matches!(change, Change::Other(change) if change.is_only_shown()))
-    {
-        let merged = requests.last().and_then(|last| last.merge(&change));
-        requests.truncate(requests.len() - usize::from(merged.is_some()));
-        requests.push(merged.unwrap_or(change));
+/// The question before deletions and resets.
+fn summary(setup: &Setup, deletions: usize, resets: usize) -> String {
+    let mut effects = Vec::new();
+    if deletions > 0 && setup.has_only_topics() {
+        effects.push(format!("{deletions} topics will be deleted with all records."));
+    } else if deletions > 0 {
+        effects.push(format!(
+            "{} will be deleted, topics with all records.",
+            plural(deletions, "object")
+        ));
     }
-    requests
-}
-
-#[derive(Default)]
-struct Plan {
-    changes: Vec<Change>,
-    /// Passwords that cannot be compared. They are set again, but are no differences.
-    passwords: Vec<change::Change>,
-    /// The topics that `changes` delete.
-    deleted_topics: Vec<Topic>,
-    warnings: Vec<String>,
-    unchecked: Unchecked,
-}
-
-/// Compares the sections of a file with a cluster.
-struct Planner<'a> {
-    client: &'a Client,
-    connection: &'a ConnectionOptions,
-    mode: Mode,
-    plan: Plan,
-}
-
-impl Planner<'_> {
-    fn add(&mut self, change: impl Into<Change>) {
-        self.plan.changes.push(change.into());
+    if resets > 0 {
+        effects.push(format!("{} will be reset.", plural(resets, "setting")));
     }
-
-    /// Adds a change of something that an operator can have chosen. A start only reports it.
-    fn overwrite(&mut self, change: impl Into<Change>) {
-        if self.mode != Mode::Start {
-            return self.add(change);
-        }
-
-        let line = change.into().plain();
-        self.plan
-            .warnings
-            .push(format!("a difference remains until you run `chronik apply`: {line}"));
-    }
-}
-
-/// The result of a setup at the start of a cluster.
-pub struct StartReport {
-    /// A line for each change.
-    pub changes: Vec<String>,
-    /// The differences that remain, and the entries that do not have the expected effect.
-    pub warnings: Vec<String>,
-}
-
-/// A checked file, with its passwords.
-pub struct Setup {
-    file: WantedFile,
-    users: Vec<access::User>,
-    roles: Roles,
-    acls: Vec<Acl>,
-    quotas: limits::Quotas,
-}
-
-impl Setup {
-    /// Reads a file of `chronik apply`.
-    ///
-    /// # Errors
-    /// It is invalid, or a password is missing.
-    pub fn read(env: &Env, path: &Path) -> Result<Self> {
-        let file = WantedFile::read(env, path)?;
-        let users = access::read_users(env, &file)?;
-        let roles = roles::read_roles(&file)?;
-        let acls = access::read_acls(&file)?;
-        Ok(Self { users, roles, acls, quotas: limits::read_quotas(&file)?, file })
-    }
-
-    /// Applies the file to a cluster that has just started.
-    ///
-    /// # Errors
-    /// A change has failed. The others remain.
-    pub async fn apply_at_start(
-        &self,
-        client: &Client,
-        connection: &ConnectionOptions,
-        registry: Option<&Registry>,
-    ) -> Result<StartReport> {
-        let mut plan = self.plan(client, connection, registry, &[], Mode::Start).await?;
-        // Clients are waiting for the topics, so the rights must exist first.
-        plan.changes.sort_by_key(|change| change.rights_effect().is_none());
-
-        let report = StartReport {
-            changes: plan.changes.iter().map(Change::plain).collect(),
-            warnings: plan.warnings.clone(),
-        };
-        self.execute(None, client, plan).await?;
-        Ok(report)
-    }
-
-    /// The first change that a start would still make.
-    ///
-    /// # Errors
-    /// The file does not fit the cluster, or the cluster does not respond.
-    pub async fn first_missing(
-        &self,
-        client: &Client,
-        connection: &ConnectionOptions,
-        registry: Option<&Registry>,
-    ) -> Result<Option<String>> {
-        let plan = self.plan(client, connection, registry, &[], Mode::Start).await?;
-        Ok(plan.changes.first().map(Change::plain))
-    }
-
-    /// The file, and those of its schemas.
-    pub fn paths(&self) -> impl Iterator<Item = PathBuf> {
-        let schemas = self.file.schemas.iter().flatten();
-        std::iter::once(self.file.path.clone())
-            .chain(schemas.map(|schema| self.file.resolve(&schema.file)))
-    }
-
-    /// The names of its topics.
-    pub fn topics(&self) -> impl Iterator<Item = &str> {
-        self.file.topics.iter().flatten().map(|topic| topic.name.as_str())
-    }
-
-    /// Rights come before users, so that a user who can log in has them.
-    async fn plan(
-        &self,
-        client: &Client,
-        connection: &ConnectionOptions,
-        registry: Option<&Registry>,
-        connect: &[Cluster],
-        mode: Mode,
-    ) -> Result<Plan> {
-        let Self { file, users, roles, acls, quotas } = self;
-        let mut planner = Planner { client, connection, mode, plan: Plan::default() };
-        if let Some(wanted) = &file.topics {
-            planner.topics(wanted).await?;
-        }
-        if file.schemas.is_some() {
-            let registry = registry
-                .ok_or_else(|| file.invalid("schemas", "the schema registry is disabled"))?;
-            planner.schemas(registry, file).await?;
-        }
-        planner.groups(file.groups.as_deref().unwrap_or_default()).await?;
-        if file.quotas.is_some() {
-            planner.quotas(quotas).await?;
-        }
-        if file.acls.is_some() || file.roles.is_some() {
-            let acls = file.acls.is_some().then_some(acls.as_slice());
-            let roles = file.roles.is_some().then_some(roles);
-            planner.rights(acls, roles).await?;
-        }
-        if file.users.is_some() {
-            planner.users(users).await?;
-        }
-        // A connector starts at once, so its topics and its user come first.
-        if file.connectors.is_some() {
-            planner.connectors(connect, file).await?;
-        }
-        planner.plan.changes.sort_by_key(|change| (change.is_removal(), change.is_deletion()));
-        // A start logs in as a super user, and changes no password.
-        if mode != Mode::Start {
-            planner.keep_own_rights(file).await?;
-        }
-
-        let mut plan = planner.plan;
-        plan.warnings.extend(plan.unchecked.warnings());
-        Ok(plan)
-    }
-
-    /// Asks the cluster whether it would accept the changes.
-    async fn validate(&self, context: &Context, client: &Client, plan: Plan) -> Result<()> {
-        let wanted = self.file.topics.as_deref().unwrap_or_default();
-        let mut failures = Vec::new();
-        for change in requests(plan.changes) {
-            let result = match change {
-                Change::Topic(change) => topics::validate(context, client, wanted, change).await,
-                Change::Other(change) => change.validate(client).await,
-            };
-            match result {
-                Ok(()) => {}
-                // A pipeline often shows the differences with a user who may only read.
-                Err(failure) if failure.exit == Exit::NotAuthorized => {
-                    warn(&[format!("not checked: {}", failure.message)])
-                }
-                Err(failure) => failures.push(failure),
-            }
-        }
-
-        let total = failures.len();
-        Failure::summary(failures, total)
-    }
-
-    async fn execute(&self, context: Option<&Context>, client: &Client, plan: Plan) -> Result<()> {
-        let changes = requests(plan.passwords.into_iter().map(Change::Other).chain(plan.changes));
-        let mut total = changes.len();
-        let wanted = self.file.topics.as_deref().unwrap_or_default();
-        let mut failures = Vec::new();
-        let mut may_remove = true;
-        let mut may_widen = true;
-        let mut started_connectors = Vec::new();
-
-        for change in changes {
-            let is_removal = change.is_removal();
-            // A new connector that fails does not replace the one that is to be deleted.
-            if is_removal
-                && let Err(failure) = connectors::check_states(take(&mut started_connectors)).await
-            {
-                failures.push(failure);
-                total += 1;
-                may_remove = false;
-            }
-
-            let connector = change.connector();
-            let effect = change.rights_effect();
-            let widens = matches!(effect, Some(RightsEffect::Widens | RightsEffect::Mixed));
-            let is_skipped = (is_removal && !may_remove)
-                || (widens && !may_widen)
-                || (change.is_last() && !failures.is_empty());
-            let result = match change {
-                _ if is_skipped => Err(Failure::other(format!(
-                    "{change}: skipped, because another change has failed"
-                ))),
-                Change::Topic(change) => topics::apply(context, client, wanted, change).await,
-                Change::Other(change) => change.apply(client).await,
-            };
-
-            let Err(failure) = result else {
-                started_connectors.extend(connector);
-                continue;
-            };
-            failures.push(failure);
-            // An entry that allows can rely on a denial that is missing now.
-            if matches!(effect, Some(RightsEffect::Narrows | RightsEffect::Mixed)) {
-                may_widen = false;
-            }
-            // What is to be removed can lack its replacement.
-            if !is_removal {
-                may_remove = false;
-            }
-        }
-        Failure::summary(failures, total)?;
-        connectors::check_states(started_connectors).await
-    }
+    effects.join(" ")
 }

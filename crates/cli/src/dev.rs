@@ -15,6 +15,7 @@ use std::{
 };
 
 use chronik_admin::topics::NewTopic;
+use chronik_apply::{Services, Setup};
 use chronik_client::{Client, ConnectionOptions, Options};
 use chronik_env::{Env, env_var};
 use chronik_registry_client::Registry;
@@ -29,7 +30,6 @@ use self::{
     ports::Ports,
 };
 use crate::{
-    apply::Setup,
     cluster,
     columns::{Align, Cell, Column},
     entries::lines,
@@ -195,7 +195,13 @@ async fn serve(
     if let Some(setup) = setup {
         let client = connect().await?;
         let registry = find_registry(env, &nodes)?;
-        let report = setup.apply_at_start(&client, &options.connection, registry.as_ref()).await?;
+        let services = Services {
+            client: &client,
+            connection: &options.connection,
+            registry: registry.as_ref(),
+            connect: &[],
+        };
+        let report = setup.apply_at_start(services).await?;
         warn(&report.warnings);
         topics::await_leaders(&client, &options, &setup.topics().collect::<Vec<_>>()).await?;
     }

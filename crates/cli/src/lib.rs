@@ -77,7 +77,6 @@ mod why;
 use chronik_admin::{extent, files, lag, sizes, sum, units};
 use clap::{CommandFactory, FromArgMatches, error::ErrorKind, parser::ValueSource};
 
-pub use apply::{Setup, StartReport};
 pub use args::{Cli, Command, ConsoleArgs, JournalCommand, QuorumCommand};
 pub use bench::UNOPTIMIZED_NOTICE;
 pub use browser::open_browser;

@@ -1,6 +1,6 @@
 //! Columns and arguments of settings.
 
-pub(crate) use chronik_admin::settings::{Setting, Target, alter, describe, describe_one, look_up};
+pub(crate) use chronik_admin::settings::{Setting, Target, alter, describe_one, look_up};
 
 use crate::{
     columns::{Align, Cell, Column},

@@ -7,9 +7,12 @@
 use std::{net::Ipv4Addr, time::Duration};
 
 use aws_lc_rs::digest::{Context, SHA256};
-use chronik_admin::settings::{self, Target};
+use chronik_admin::{
+    failure::Failure,
+    settings::{self, Target},
+};
+use chronik_apply::{Services, Setup, StartReport};
 use chronik_broker::MetaProperties;
-use chronik_cli::{Failure, Setup, StartReport};
 use chronik_client::{Client, ConnectionOptions, Security};
 use chronik_config::{NodeConfig, SetupFile};
 use chronik_env::Env;
@@ -127,8 +130,8 @@ impl<'c> PendingSetup<'c> {
     /// Reads the file again, because the remedy is to correct it.
     async fn check_complete(&self, env: &Env, running: &Running) -> Result<(), Failure> {
         let setup = Setup::read(env, &self.file.path)?;
-        let Access { client, connection, registry } = self.connect(env, running).await?;
-        match setup.first_missing(&client, &connection, Some(&registry)).await? {
+        let access = self.connect(env, running).await?;
+        match setup.first_missing(access.services()).await? {
             Some(change) => Err(Failure::other(format!("this change is missing: {change}"))),
             None => Ok(()),
         }
@@ -164,13 +167,14 @@ impl<'c> PendingSetup<'c> {
         running: &Running,
         earlier: &[&str],
     ) -> Result<StartReport, Failure> {
-        let Access { client, connection, registry } = self.connect(env, running).await?;
-        let report = self.setup.apply_at_start(&client, &connection, Some(&registry)).await?;
+        let access = self.connect(env, running).await?;
+        let report = self.setup.apply_at_start(access.services()).await?;
 
         let digests: Vec<_> =
             [&*self.digest].iter().chain(earlier).take(DIGESTS_MAX).copied().collect();
         let digest = [(DIGEST_KEY.to_owned(), Some(digests.join(",")))];
-        if let Err(error) = settings::alter(&client, &Target::Cluster, &digest, false).await {
+        if let Err(error) = settings::alter(&access.client, &Target::Cluster, &digest, false).await
+        {
             tracing::warn!(%error, "{DIGEST_KEY} cannot be set; the next start applies the file again");
         }
         Ok(report)
@@ -188,4 +192,12 @@ struct Access {
     client: Client,
     connection: ConnectionOptions,
     registry: Registry,
+}
+
+impl Access {
+    /// A start leaves out connectors.
+    fn services(&self) -> Services<'_> {
+        let Self { client, connection, registry } = self;
+        Services { client, connection, registry: Some(registry), connect: &[] }
+    }
 }

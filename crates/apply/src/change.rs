@@ -1,10 +1,12 @@
 //! Changes of users, roles, rights, quotas, groups, schemas and connectors.
 
-use std::{fmt, sync::Arc};
+use std::sync::Arc;
 
 use chronik_admin::{
     acls::{self, Entry},
+    failure::{Failure, Result},
     lookup::Unchecked,
+    observer::Observer,
     quotas::{self, Entity},
     roles,
     settings::{self, Target},
@@ -23,21 +25,7 @@ use chronik_security::{
 use chronik_types::Secret;
 use serde::Serialize;
 
-use super::values::Difference;
-use crate::{
-    failure::{Failure, Result},
-    output::plain,
-    output::warn,
-    style,
-};
-
-#[derive(Clone, Copy, PartialEq, Eq, Serialize)]
-#[serde(rename_all = "snake_case")]
-pub(super) enum Kind {
-    Create,
-    Set,
-    Delete,
-}
+use super::{Kind, Line, line::change_of_key, values::Difference};
 
 /// One difference between the file and the cluster.
 #[derive(Serialize)]
@@ -205,12 +193,17 @@ impl Change {
         Some(Self::new(self.kind, object, action).into_last())
     }
 
-    /// The line of the change, without colors.
-    pub fn plain(&self) -> String {
-        anstream::adapter::strip_str(&self.to_string()).to_string()
+    pub fn line(&self) -> Line {
+        let details = match &self.key {
+            // The values of a password are hidden.
+            Some(key) if self.old == self.new => format!(" {key}"),
+            Some(key) => change_of_key(key, self.old.as_deref(), self.new.as_deref()),
+            None => String::new(),
+        };
+        Line::new(self.kind, &self.object, &details)
     }
 
-    pub async fn validate(&self, client: &Client) -> Result<()> {
+    pub async fn validate(&self, observer: &dyn Observer, client: &Client) -> Result<()> {
         match &self.action {
             Action::SetQuota(entity, key, value) => {
                 quotas::alter(client, entity, &[(key, *value)], true).await?
@@ -221,7 +214,7 @@ impl Change {
                 let mode =
                     registry_client::optional_setting(registry.mode(&file.main.subject).await);
                 let mode = mode.or_note(&format!("the mode of {}", self.object), &mut unchecked);
-                warn(&unchecked.warnings());
+                observer.warn(&unchecked.warnings());
 
                 let mode = mode.flatten().unwrap_or(Mode::ReadWrite);
                 if mode != Mode::ReadWrite {
@@ -273,21 +266,4 @@ fn check(results: Results<Acl, ()>) -> Result<()> {
         result.map_err(|rejection| rejection.about(Entry::from(&acl).text()))?;
     }
     Ok(())
-}
-
-impl fmt::Display for Change {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let (sign, style) = match self.kind {
-            Kind::Create => ('+', style::GOOD),
-            Kind::Set => ('~', style::WARN),
-            Kind::Delete => ('-', style::BAD),
-        };
-        write!(f, "{style}{sign} {}{style:#}", plain(&self.object))?;
-        let [old, new] = [&self.old, &self.new].map(|value| value.as_deref().unwrap_or("default"));
-        match &self.key {
-            Some(key) if self.old == self.new => write!(f, " {key}"),
-            Some(key) => write!(f, " {key} {old} -> {new}"),
-            None => Ok(()),
-        }
-    }
 }

@@ -6,16 +6,15 @@ use std::{
     path::{Path, PathBuf},
 };
 
+use chronik_admin::{
+    failure::{Failure, Result},
+    files,
+};
 use chronik_connect::mask_patterns;
 use chronik_env::Env;
 use serde::{Deserialize, de::IgnoredAny};
 
 use super::values::{Config, count, or_empty};
-use crate::{
-    exit::Exit,
-    failure::{Failure, Result},
-    files,
-};
 
 const FILE_BYTES_MAX: u64 = 16 << 20;
 /// Limit of the keys and values, with each use of an anchor expanded. 100,000 topics with ten settings have 3 million.
@@ -118,7 +117,7 @@ pub(super) struct WantedConnector {
 }
 
 fn invalid(path: &Path, reason: impl Display) -> Failure {
-    Failure::new(Exit::Configuration, format!("{}: {reason}", path.display()))
+    Failure::invalid(format!("{}: {reason}", path.display()))
 }
 
 /// The defaults of the parser refuse a file in which 100 topics share one anchor. The size after the expansion is limit enough.

@@ -5,20 +5,19 @@ use std::{
     sync::Arc,
 };
 
+use chronik_admin::{
+    failure::{Failure, FailureKind, Result},
+    text::plain,
+};
 use chronik_connect::{CONCURRENCY, Cluster, ConnectorFile, ConnectorHealth, Plan, mask_patterns};
 use chronik_env::Env;
 use futures_util::{StreamExt as _, stream};
 
 use super::{
-    Mode, Planner,
-    change::{Action, Change, Kind},
+    Kind, Mode, Planner,
+    change::{Action, Change},
     file::{WantedConnector, WantedFile},
     values::Difference,
-};
-use crate::{
-    exit::Exit,
-    failure::{Failure, Result},
-    output::plain,
 };
 
 impl Planner<'_> {
@@ -136,7 +135,7 @@ pub(super) async fn check_states(changed: Vec<Arc<Plan>>) -> Result<()> {
     if faults.is_empty() {
         return Ok(());
     }
-    Err(Failure::new(Exit::ConditionNotMet, plain(&faults.join("; ")))
+    Err(Failure::new(FailureKind::ConditionNotMet, plain(&faults.join("; ")))
         .help("`chronik why connector NAME` shows the cause."))
 }
 

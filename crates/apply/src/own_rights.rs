@@ -10,6 +10,7 @@ use std::{
 
 use chronik_admin::{
     acls::{self, authorizer, user_named},
+    failure::{Failure, FailureKind, Result},
     lookup::{Lookup, Unchecked},
     roles,
 };
@@ -20,13 +21,10 @@ use chronik_security::{
 };
 
 use super::{
-    Change, Planner,
+    Planner,
     change::{self, RightsEffect},
     file::WantedFile,
-};
-use crate::{
-    exit::Exit,
-    failure::{Failure, Result},
+    planned_change::PlannedChange,
 };
 
 /// The operations with which a run compares and changes a resource.
@@ -80,8 +78,8 @@ impl Planner<'_> {
     /// After this change, the command could not connect to a further broker.
     fn take_own_password(&mut self) -> Vec<change::Change> {
         let Some(login) = &self.connection.security.login else { return Vec::new() };
-        let is_own = |change: &mut Change| matches!(change, Change::Other(change) if change.sets_password_of(&login.user));
-        self.plan.changes.extract_if(.., is_own).filter_map(Change::into_other).collect()
+        let is_own = |change: &mut PlannedChange| matches!(change, PlannedChange::Other(change) if change.sets_password_of(&login.user));
+        self.plan.changes.extract_if(.., is_own).filter_map(PlannedChange::into_other).collect()
     }
 
     /// Takes the changes that must wait out of the plan, and returns them in their order.
@@ -93,7 +91,8 @@ impl Planner<'_> {
         let mut deferred = Vec::new();
         let mut losses = Vec::new();
         for change in std::mem::take(&mut self.plan.changes) {
-            let (Change::Other(other), Some(effect)) = (&change, change.rights_effect()) else {
+            let (PlannedChange::Other(other), Some(effect)) = (&change, change.rights_effect())
+            else {
                 self.plan.changes.push(change);
                 continue;
             };
@@ -101,7 +100,7 @@ impl Planner<'_> {
             let is_loss = rights.is_reduced_by(other, needs);
             // What permits more can rely on a narrowing before it, so it waits with that.
             if is_loss || (!deferred.is_empty() && effect != RightsEffect::Narrows) {
-                losses.extend(is_loss.then(|| format!("`{}`", change.plain())));
+                losses.extend(is_loss.then(|| format!("`{}`", change.line())));
                 deferred.extend(change.into_other());
             } else {
                 other.replay(&mut rights.index);
@@ -141,7 +140,7 @@ impl Planner<'_> {
             index.insert(acl);
         }
 
-        let changed = self.plan.changes.iter().flat_map(Change::entries);
+        let changed = self.plan.changes.iter().flat_map(PlannedChange::entries);
         let hosts = existing.iter().chain(changed).filter_map(|acl| acl.host.split('/').next());
         let mut addresses: BTreeSet<IpAddr> = hosts.filter_map(|host| host.parse().ok()).collect();
         addresses.insert(Ipv4Addr::UNSPECIFIED.into());
@@ -259,12 +258,12 @@ fn users_of_cluster(acls: &[Acl]) -> Vec<Principal> {
 }
 
 fn impossible(ending: &[change::Change]) -> Failure {
-    let lines: Vec<String> = ending.iter().map(|change| format!("`{}`", change.plain())).collect();
+    let lines: Vec<String> = ending.iter().map(|change| format!("`{}`", change.line())).collect();
     let message = format!(
         "this user cannot apply the file, because it loses the right to alter the cluster before the last of these changes: {}",
         lines.join(", ")
     );
-    Failure::new(Exit::NotAuthorized, message).help(
+    Failure::new(FailureKind::NotAuthorized, message).help(
         "Nothing was changed. Keep the right in the file, or run the command as another user.",
     )
 }

@@ -1,30 +1,27 @@
 //! The topics of a file.
 
-use std::{collections::BTreeMap, fmt};
+use std::collections::BTreeMap;
 
-use chronik_admin::topics::{NewTopic, add_partitions, create_topic, create_topics, delete_topics};
-use chronik_admin::undo;
 use chronik_admin::{
+    failure::{Failure, Result},
     lookup::{Lookup, Unchecked},
     losses::extends_retention,
     mirrors,
-    moves::resize,
+    moves::{Moves, resize},
+    observer::Observer,
     reassignments,
     rights::{self, Right},
+    settings::{self, Setting, Target},
+    topics::{NewTopic, add_partitions, create_topic, create_topics, delete_topics},
+    undo,
 };
 use chronik_client::{Client, Error, Metadata, PartitionName, Topic, Topics};
 use chronik_security::acl::Operation;
 use chronik_types::{ErrorCode, internal_topics::SCHEMAS};
 use serde::Serialize;
 
-use super::{Mode, Planner, file::WantedTopic, values::Difference};
-use crate::{
-    context::Context,
-    exit::Exit,
-    failure::{Failure, Result},
-    reassignment::Moves,
-    settings::{self, Setting, Target},
-    style,
+use super::{
+    Kind, Line, Mode, Planner, file::WantedTopic, line::change_of_key, values::Difference,
 };
 
 /// One difference between the file and the cluster.
@@ -58,30 +55,26 @@ pub(super) enum Change {
     },
 }
 
-impl fmt::Display for Change {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let good = style::GOOD;
-        let warn = style::WARN;
-        let bad = style::BAD;
+impl Change {
+    pub fn line(&self) -> Line {
         match self {
             Self::Create { topic, partitions, replicas, config } => {
-                write!(f, "{good}+ {topic}{good:#}")?;
-                partitions.iter().try_for_each(|count| write!(f, " partitions={count}"))?;
-                replicas.iter().try_for_each(|count| write!(f, " replicas={count}"))?;
-                config.iter().try_for_each(|(key, value)| write!(f, " {key}={value}"))
+                let mut details = String::new();
+                details.extend(partitions.map(|count| format!(" partitions={count}")));
+                details.extend(replicas.map(|count| format!(" replicas={count}")));
+                details.extend(config.iter().map(|(key, value)| format!(" {key}={value}")));
+                Line::new(Kind::Create, topic, &details)
             }
             Self::AddPartitions { topic, old, new } => {
-                write!(f, "{warn}~ {topic}{warn:#} partitions {old} -> {new}")
+                Line::new(Kind::Set, topic, &format!(" partitions {old} -> {new}"))
             }
             Self::SetReplicas { topic, old, new } => {
-                write!(f, "{warn}~ {topic}{warn:#} replicas {old} -> {new}")
+                Line::new(Kind::Set, topic, &format!(" replicas {old} -> {new}"))
             }
             Self::Set { topic, key, old, new } => {
-                let text =
-                    |value: &Option<String>| value.clone().unwrap_or_else(|| "default".to_owned());
-                write!(f, "{warn}~ {topic}{warn:#} {key} {} -> {}", text(old), text(new))
+                Line::new(Kind::Set, topic, &change_of_key(key, old.as_deref(), new.as_deref()))
             }
-            Self::Delete { topic } => write!(f, "{bad}- {topic}{bad:#}"),
+            Self::Delete { topic } => Line::new(Kind::Delete, topic, ""),
         }
     }
 }
@@ -121,7 +114,7 @@ impl Planner<'_> {
                 match self.mode {
                     Mode::Start => self.plan.warnings.push(reason),
                     Mode::Add | Mode::Prune => {
-                        return Err(Failure::new(Exit::Configuration, reason));
+                        return Err(Failure::invalid(reason));
                     }
                 }
             }
@@ -330,7 +323,7 @@ fn compare(want: &WantedTopic, topic: &Topic, settings: &[Setting], mode: Mode) 
 }
 
 pub(super) async fn validate(
-    context: &Context,
+    observer: &dyn Observer,
     client: &Client,
     wanted: &[WantedTopic],
     change: Change,
@@ -349,7 +342,7 @@ pub(super) async fn validate(
             settings::alter(client, &Target::Topic(topic), &[(key, new)], true).await?
         }
         Change::SetReplicas { topic, new, .. } => {
-            plan_moves(context, client, wanted, &topic, new).await?.result()?
+            plan_moves(observer, client, wanted, &topic, new).await?.result()?
         }
         Change::Delete { topic } => undo::check_unprotected(client, &[&topic]).await?,
     }
@@ -357,7 +350,7 @@ pub(super) async fn validate(
 }
 
 async fn plan_moves<'a>(
-    context: &'a Context,
+    observer: &'a dyn Observer,
     client: &'a Client,
     wanted: &[WantedTopic],
     topic: &str,
@@ -366,21 +359,21 @@ async fn plan_moves<'a>(
     let want = wanted.iter().find(|want| want.name == topic);
     let configs = want.map(|want| want.config.pairs()).unwrap_or_default();
     let request = resize::Request { topics: &[topic], count, configs: &configs, throttle: None };
-    Ok(resize::plan(context, client, request).await?)
+    resize::plan(observer, client, request).await
 }
 
-/// Only a command, which has a context, moves replicas.
+/// Only a command, which has an observer, moves replicas.
 pub(super) async fn apply(
-    context: Option<&Context>,
+    observer: Option<&dyn Observer>,
     client: &Client,
     wanted: &[WantedTopic],
     change: Change,
 ) -> Result<()> {
     let applied: Result<(), Error> = match change {
         Change::SetReplicas { topic, new, .. } => {
-            let Some(context) = context else { return Ok(()) };
-            let moves = plan_moves(context, client, wanted, &topic, new).await?;
-            return Ok(moves.start().await?.complete().await?);
+            let Some(observer) = observer else { return Ok(()) };
+            let moves = plan_moves(observer, client, wanted, &topic, new).await?;
+            return moves.start().await?.complete().await;
         }
         Change::Create { topic, partitions, replicas, config } => {
             let topic = NewTopic { name: topic, partitions, replicas, configs: config };
@@ -442,8 +435,8 @@ mod tests {
             setting("segment.ms", "7", "default"),
             setting("leader.replication.throttled.replicas", "0:1", "topic"),
         ];
-        let plain = |change: &Change| anstream::adapter::strip_str(&change.to_string()).to_string();
-        compare(&want, &topic("a", 2), &current, mode).iter().map(plain).collect()
+        let line = |change: &Change| change.line().to_string();
+        compare(&want, &topic("a", 2), &current, mode).iter().map(line).collect()
     }
 
     #[test]

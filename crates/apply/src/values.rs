@@ -2,12 +2,11 @@
 
 use std::collections::BTreeMap;
 
-use chronik_admin::throttle;
+use chronik_admin::{settings::Setting, throttle, units::plain_setting};
 use serde::{Deserialize, Deserializer, de::Error as _};
 use serde_json::Value;
 
 use super::Mode;
-use crate::{settings::Setting, units::plain_setting};
 
 /// Keys with their values. Numbers and booleans need no quotation marks.
 #[derive(Debug, Default, Deserialize)]

@@ -4,16 +4,16 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use chronik_admin::{
     acls::warnings,
+    failure::Result,
     roles::{self, parse_member, parse_name, role_of},
 };
 use chronik_security::acl::{Acl, Permission, Roles};
 
 use super::{
-    Mode, Planner,
-    change::{Action, Change, Kind, RightsEffect},
+    Kind, Mode, Planner,
+    change::{Action, Change, RightsEffect},
     file::{WantedFile, WantedRole},
 };
-use crate::failure::Result;
 
 /// The members and entries of one role, before and after the run.
 #[derive(Default)]

@@ -4,6 +4,8 @@ use std::collections::BTreeMap;
 
 use chronik_admin::{
     acls::{self, Entry, Grant, parse_host, parse_operation, parse_principal, warnings},
+    failure::Result,
+    files,
     users::{self, DEFAULT_MECHANISM},
 };
 use chronik_client::{ConnectFailure, Connection};
@@ -15,12 +17,11 @@ use chronik_security::{
 use chronik_types::Secret;
 
 use super::{
-    Mode, Planner,
-    change::{Action, Change, Kind},
+    Kind, Mode, Planner,
+    change::{Action, Change},
     file::{WantedAcl, WantedFile, WantedUser},
     values::Difference,
 };
-use crate::{failure::Result, files};
 
 const PASSWORD_BYTES_MAX: u64 = 4096;
 

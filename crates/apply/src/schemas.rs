@@ -5,6 +5,7 @@ use std::{
     sync::Arc,
 };
 
+use chronik_admin::failure::{Failure, FailureKind, Result};
 use chronik_registry::api::Level;
 use chronik_registry_client::{
     Registry, Version,
@@ -13,15 +14,11 @@ use chronik_registry_client::{
 };
 
 use super::{
-    Mode, Planner,
-    change::{Action, Change, Kind},
+    Kind, Mode, Planner,
+    change::{Action, Change},
     file::{WantedFile, WantedSchema},
     topics::is_application_state,
     values::Difference,
-};
-use crate::{
-    exit::Exit,
-    failure::{Failure, Result},
 };
 
 /// What earlier entries of the file will have changed in a subject when the next one is registered.
@@ -67,7 +64,7 @@ impl Planner<'_> {
             let outcome =
                 examine_after(registry, &schema, pending.level, &pending.versions).await?;
             if !outcome.is_compatible() {
-                return Err(Failure::new(Exit::ConditionNotMet, outcome.text().trim_end()));
+                return Err(Failure::new(FailureKind::ConditionNotMet, outcome.text().trim_end()));
             }
             if outcome.id.is_none() {
                 let schema = Arc::new(schema);

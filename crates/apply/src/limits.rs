@@ -3,6 +3,7 @@
 use std::collections::BTreeMap;
 
 use chronik_admin::{
+    failure::Result,
     quotas::{self, Entity, parse_quota},
     settings::{self, Target},
 };
@@ -13,7 +14,6 @@ use super::{
     file::{WantedFile, WantedGroup, WantedQuota},
     values::Difference,
 };
-use crate::failure::Result;
 
 /// Values by entity and key.
 pub(super) type Quotas = BTreeMap<(Entity, String), f64>;
