@@ -109,8 +109,8 @@ def test_the_sink_of_another_kafka_cluster_does_not_explain_a_group(nodes, worke
     assert "has failed" not in nodes.chronik("why", "group", "connect-old", "--for", "0s", connect=worker.url)
 
 
-@pytest.mark.parametrize(("status", "is_shown"), [(404, True), (400, False), (403, False), (500, False), (503, False)])
-def test_the_keys_of_a_transform_are_masked_while_their_types_are_unavailable(nodes, worker, status, is_shown):
+@pytest.mark.parametrize("status", [400, 403, 404, 500, 503])
+def test_the_keys_of_a_transform_are_masked_while_their_types_are_unavailable(nodes, worker, status):
     config = CONFIG | {"transforms.sign.type": "Sign", "transforms.sign.pepper": "black-and-white"}
     worker.add_connector(status_of("RUNNING"))
     worker.routes["GET /connectors/old"] = [ok({"config": config, "type": "sink"})]
@@ -119,7 +119,9 @@ def test_the_keys_of_a_transform_are_masked_while_their_types_are_unavailable(no
     output = nodes.chronik("connector", "describe", "old", connect=worker.url)
 
     assert "transforms.sign.pepper" in output
-    assert ("black-and-white" in output) == is_shown
+    assert "black-and-white" not in output
+    # The class of a missing transform often has a typing error.
+    assert ("transforms.sign.type=Sign" in output) == (status == 404)
 
 
 @pytest.mark.parametrize(("status", "reason"), [(403, "Topic tracking is disabled."), (500, "no status topic")])

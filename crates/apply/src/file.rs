@@ -142,8 +142,8 @@ impl WantedFile {
         let text =
             files::read_text(env, path, FILE_BYTES_MAX).map_err(|error| invalid(path, error))?;
 
-        // The lines around an error can have the passwords of a connector.
-        let options = yaml_options(!text.contains("connectors"));
+        // The lines around an error can have the passwords of a connector, also if the name of their section has a slip.
+        let options = yaml_options(!text.to_lowercase().contains("connector"));
         // Empty documents, such as the one after a final `---`, are skipped.
         let mut documents: Vec<Self> = serde_saphyr::from_multiple_with_options(&text, options)
             .map_err(|error| invalid(path, mask_patterns(&error.to_string())))?;

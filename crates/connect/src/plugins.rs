@@ -74,25 +74,35 @@ impl Cluster {
             let (Some(known), Ok(keys)) =
                 (&mut password_keys, self.plugin_keys(class.trim()).await)
             else {
-                return Secrets::new(None, configs);
+                return Secrets::new(None, BTreeSet::new(), configs);
             };
             known.extend(passwords(keys));
         }
 
         let parts = BTreeSet::from_iter(configs.iter().copied().flatten().filter_map(part_of));
+        let mut unknown_keys = BTreeSet::new();
         for (prefix, class) in parts {
             let keys = match self.plugin_keys(class).await {
                 Ok(keys) => keys,
-                // The worker lacks the class, which is often a typing error. The other keys stay visible for its repair.
-                Err(error) if error.cause == Cause::NotFound => Vec::new(),
+                // The worker lacks the class, which is often a typing error. The class and the keys of other parts stay
+                // visible for its repair.
+                Err(error) if error.cause == Cause::NotFound => {
+                    let is_setting = |key: &&String| {
+                        key.strip_prefix(prefix)
+                            .is_some_and(|rest| rest.starts_with('.') && rest != ".type")
+                    };
+                    let all = configs.iter().flat_map(|config| config.keys());
+                    unknown_keys.extend(all.filter(is_setting).cloned());
+                    continue;
+                }
                 // Any of its keys can be a password.
-                Err(_) => return Secrets::new(None, configs),
+                Err(_) => return Secrets::new(None, BTreeSet::new(), configs),
             };
             if let Some(known) = &mut password_keys {
                 known.extend(passwords(keys).map(|name| format!("{prefix}.{name}")));
             }
         }
-        Secrets::new(password_keys, configs)
+        Secrets::new(password_keys, unknown_keys, configs)
     }
 }
 

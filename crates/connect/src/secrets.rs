@@ -1,6 +1,8 @@
 //! The passwords of a connector, and the masks that replace them in its configuration and in the texts of workers.
 //!
 //! A key is secret by its type in the plugin, or by its name. Other values can contain a password, as URLs do.
+//!
+//! **Invariant:** a text that could be a password is hidden.
 
 use std::{collections::BTreeSet, ops::Range, sync::LazyLock};
 
@@ -59,16 +61,23 @@ const OWN_KEYS: &[&str] = &[
     "topics.regex",
     "key.converter",
     "value.converter",
+    "key.converter.schemas.enable",
+    "value.converter.schemas.enable",
     "transforms",
+    "errors.tolerance",
+    "errors.deadletterqueue.topic.name",
 ];
 /// A secret of this length is also masked within a word, and in the values of other keys. The mask in the place of a
 /// short one, as in `org.********ql`, would reveal it.
 const DISTINCT_BYTES_MIN: usize = 12;
+/// A shorter value of an unknown type stays in a trace. It is a count such as `1`, which would hide each line number.
+const UNKNOWN_BYTES_MIN: usize = 4;
 
-/// Passwords within a text. Each is in the group `secret`.
-static PATTERNS: LazyLock<Vec<Regex>> = LazyLock::new(|| {
+/// Passwords within a text.
+static PATTERNS: LazyLock<Patterns> = LazyLock::new(|| {
     let name = r"(?i-u:password|passwd|pwd|passphrase|secret|token|signature|cookie|\bpass|(?:account|access|api|auth|secret|private|pvt|master|encryption|subscription|functions)[-_.]?key(?:_base64)?)";
-    let quoted = r#""(?:[^"\\]|\\.)*"|\\".*?\\"|'[^']*'|\{(?:[^}]|\}\})*\}"#;
+    // Without its closing mark, as in a message that was cut short, a value takes the rest of the line.
+    let quoted = r#""(?:[^"\\]|\\.)*"|\\".*?\\"|'[^']*'|\{(?:[^}]|\}\})*\}|\\?["'{].+"#;
     let patterns = [
         // Logins in URLs. The second one has a slash or a space, and does not begin as a port.
         r"://[^\s/:@]*:(?<secret>[^\s/]+)@",
@@ -84,11 +93,15 @@ static PATTERNS: LazyLock<Vec<Regex>> = LazyLock::new(|| {
         &format!(r"{name}>(?<secret>[^<]+)</"),
         r#"(?i-u:authorization)["']?[ \t]*[=:][ \t]*["']?(?:[A-Za-z]+ )?(?<secret>[^\s,;"']+)"#,
     ];
-    patterns.into_iter().filter_map(|pattern| Regex::new(pattern).ok()).collect()
+    Patterns::compile(&patterns)
 });
-/// A reference to a secret of the worker, such as `${file:/etc/db.properties:password}`.
+/// A reference to a secret of the worker, such as `${file:/etc/db.properties:password}`. With an assignment or a quote
+/// inside, its own brace can be missing. Without this pattern, nothing is a reference, which only hides more.
 static REFERENCE: LazyLock<Option<Regex>> =
-    LazyLock::new(|| Regex::new(r"\$\{[A-Za-z0-9_.-]+:[^}]*\}").ok());
+    LazyLock::new(|| Regex::new(r#"\$\{[A-Za-z0-9_.-]+:[^{}=;"'\n]*\}"#).ok());
+
+/// Regular expressions that have a password in their group `secret`; `None` if one of them does not compile.
+struct Patterns(Option<Vec<Regex>>);
 
 /// The keys that a plugin defines with the type `PASSWORD`; `None` if the worker has not sent them.
 pub(super) type PasswordKeys = Option<BTreeSet<String>>;
@@ -99,15 +112,28 @@ pub(super) struct Secrets {
     password_keys: PasswordKeys,
     /// The longest first, because one can contain another.
     values: Vec<String>,
+    /// The keys of a transform, a predicate or a converter that the worker cannot describe.
+    unknown_keys: BTreeSet<String>,
+    /// The values of all keys with an unknown type.
+    unknown_values: BTreeSet<String>,
 }
 
 impl Secrets {
     /// `configs` are the configurations of one connector, such as the old and the new one.
-    pub fn new(password_keys: PasswordKeys, configs: &[&Config]) -> Self {
-        let mut secrets = Self { password_keys, values: Vec::new() };
+    pub fn new(
+        password_keys: PasswordKeys,
+        unknown_keys: BTreeSet<String>,
+        configs: &[&Config],
+    ) -> Self {
+        let mut secrets = Self { password_keys, unknown_keys, ..Self::default() };
         let mut values = BTreeSet::new();
+        let mut unknown_values = BTreeSet::new();
         for (key, value) in configs.iter().copied().flatten() {
-            let inner = find_patterns(value).into_iter().filter_map(|range| value.get(range));
+            if secrets.has_unknown_type(key) && can_be_password(value) {
+                unknown_values.extend(spellings(value.trim()));
+            }
+
+            let inner = PATTERNS.find(value).into_iter().filter_map(|range| value.get(range));
             let mut found =
                 Vec::from_iter(inner.map(|text| text.trim_matches(['"', '\'', '{', '}'])));
             if secrets.is_secret(key) && !is_reference(value) {
@@ -118,14 +144,11 @@ impl Secrets {
                 ]);
             }
 
-            for text in found.into_iter().filter(|text| !text.is_empty()) {
-                values.insert(percent_decode_str(text).decode_utf8_lossy().into_owned());
-                values.insert(text.to_owned());
-            }
+            values.extend(found.into_iter().filter(|text| !text.is_empty()).flat_map(spellings));
         }
 
-        secrets.values = Vec::from_iter(values);
-        secrets.values.sort_by_key(|value| std::cmp::Reverse(value.len()));
+        secrets.values = longest_first(values);
+        secrets.unknown_values = unknown_values;
         secrets
     }
 
@@ -134,8 +157,7 @@ impl Secrets {
     }
 
     pub fn mask_value(&self, key: &str, value: &str) -> String {
-        let may_be_secret =
-            self.is_secret(key) || (self.password_keys.is_none() && !OWN_KEYS.contains(&key));
+        let may_be_secret = self.is_secret(key) || self.has_unknown_type(key);
         if may_be_secret && !value.is_empty() && !is_reference(value) {
             return MASK.to_owned();
         }
@@ -161,11 +183,16 @@ impl Secrets {
 
     /// For traces and messages.
     pub fn mask_text(&self, text: &str) -> String {
-        let without_known = self
-            .values
+        let hidden = self.values.iter().chain(&self.unknown_values);
+        let without_known = longest_first(hidden.cloned().collect())
             .iter()
             .fold(text.to_owned(), |text, secret| mask_occurrences(&text, secret));
         mask_patterns(&without_known)
+    }
+
+    fn has_unknown_type(&self, key: &str) -> bool {
+        (self.password_keys.is_none() || self.unknown_keys.contains(key))
+            && !OWN_KEYS.contains(&key)
     }
 
     fn is_secret(&self, key: &str) -> bool {
@@ -186,43 +213,77 @@ impl Secrets {
 /// Masks what looks like a password in a text, such as `password=x` and `https://ann:x@host`.
 #[must_use]
 pub fn mask_patterns(text: &str) -> String {
-    let mut masked = String::with_capacity(text.len());
-    let mut copied = 0;
-    for range in find_patterns(text) {
-        if let Some(before) = text.get(copied..range.start) {
-            masked.extend([before, MASK]);
-        }
-        copied = copied.max(range.end);
-    }
-    masked + text.get(copied..).unwrap_or_default()
+    PATTERNS.mask(text)
 }
 
-/// The places of passwords, by their start. They can overlap.
-fn find_patterns(text: &str) -> Vec<Range<usize>> {
-    let references = Vec::from_iter(
-        REFERENCE.iter().flat_map(|pattern| pattern.find_iter(text)).map(|found| found.range()),
-    );
-    let matches = PATTERNS.iter().flat_map(|pattern| pattern.captures_iter(text));
-
-    let mut ranges = Vec::new();
-    for found in matches.filter_map(|captures| captures.name("secret")) {
-        let is_in_reference = references
-            .iter()
-            .any(|reference| reference.start < found.start() && found.start() < reference.end);
-        if !is_in_reference && !is_reference(found.as_str().trim_matches(['"', '\''])) {
-            ranges.push(found.range());
-        }
+impl Patterns {
+    fn compile(patterns: &[&str]) -> Self {
+        Self(patterns.iter().map(|pattern| Regex::new(pattern).ok()).collect())
     }
-    ranges.sort_by_key(|range| range.start);
-    ranges
+
+    fn mask(&self, text: &str) -> String {
+        let mut masked = String::with_capacity(text.len());
+        let mut copied = 0;
+        for range in self.find(text) {
+            if let Some(before) = text.get(copied..range.start) {
+                masked.extend([before, MASK]);
+            }
+            copied = copied.max(range.end);
+        }
+        masked + text.get(copied..).unwrap_or_default()
+    }
+
+    /// The places of passwords, by their start. They can overlap.
+    fn find(&self, text: &str) -> Vec<Range<usize>> {
+        // The missing pattern could have matched anywhere.
+        let Some(patterns) = &self.0 else {
+            return Vec::from_iter((!text.is_empty()).then_some(0..text.len()));
+        };
+        let references = Vec::from_iter(references(text));
+
+        let mut ranges = Vec::new();
+        for captures in patterns.iter().flat_map(|pattern| pattern.captures_iter(text)) {
+            let found = captures.name("secret").unwrap_or_else(|| captures.get_match());
+            let is_in_reference = references
+                .iter()
+                .any(|reference| reference.start < found.start() && found.start() < reference.end);
+            if !is_in_reference && !is_reference(found.as_str().trim_matches(['"', '\''])) {
+                ranges.push(found.range());
+            }
+        }
+        ranges.sort_by_key(|range| range.start);
+        ranges
+    }
+}
+
+/// The places of references. In `${PASSWORD:-x}`, which is the syntax of shells, the default is itself a password.
+fn references(text: &str) -> impl Iterator<Item = Range<usize>> {
+    let found = REFERENCE.iter().flat_map(move |pattern| pattern.find_iter(text));
+    found.filter(|found| !found.as_str().contains(":-")).map(|found| found.range())
 }
 
 fn is_reference(value: &str) -> bool {
     let value = value.trim();
-    REFERENCE
-        .as_ref()
-        .and_then(|pattern| pattern.find(value))
-        .is_some_and(|found| found.len() == value.len())
+    references(value).next() == Some(0..value.len())
+}
+
+fn can_be_password(value: &str) -> bool {
+    let value = value.trim();
+    value.len() >= UNKNOWN_BYTES_MIN && value.parse::<bool>().is_err() && !is_reference(value)
+}
+
+/// A secret as it is stored, as a URL means it, and as a message quotes it in JSON.
+fn spellings(secret: &str) -> [String; 3] {
+    let decoded = percent_decode_str(secret).decode_utf8_lossy().into_owned();
+    let quoted = Value::from(secret).to_string();
+    let escaped = quoted.get(1..quoted.len() - 1).unwrap_or(secret).to_owned();
+    [secret.to_owned(), decoded, escaped]
+}
+
+fn longest_first(values: BTreeSet<String>) -> Vec<String> {
+    let mut values = Vec::from_iter(values);
+    values.sort_by_key(|value| std::cmp::Reverse(value.len()));
+    values
 }
 
 fn mask_occurrences(text: &str, secret: &str) -> String {
@@ -250,6 +311,7 @@ mod tests {
     fn secrets_of(key: &str, value: &str) -> Secrets {
         Secrets::new(
             Some(BTreeSet::from(["pin".to_owned()])),
+            BTreeSet::new(),
             &[&Config::from([(key.to_owned(), value.to_owned())])],
         )
     }
@@ -326,6 +388,57 @@ mod tests {
         ] {
             let shown = secrets_of(key, value).mask_value(key, value);
             assert!(!shown.contains("LEAK"), "{shown}");
+        }
+    }
+
+    #[test]
+    fn a_value_whose_end_is_in_doubt_is_hidden() {
+        for (key, value) in [
+            ("a", r#"password="LEAK LEAK"#),
+            ("a", "password='LEAK LEAK"),
+            ("a", "password={LEAK LEAK"),
+            // The reference ends at the first brace, which belongs to something else.
+            ("a", "${env:A;password=LEAK;x={1}"),
+            ("a", "${env:USER password=LEAK }"),
+            ("pin", "${env:A;LEAK=1 }"),
+            ("pin", "${PIN:-LEAK}"),
+        ] {
+            let shown = secrets_of(key, value).mask_value(key, value);
+            assert!(!shown.contains("LEAK"), "{shown}");
+        }
+    }
+
+    #[test]
+    fn a_secret_key_is_hidden_in_other_spellings_of_a_trace() {
+        let secrets = secrets_of("pin", "open\"sesame\\4711");
+        assert_eq!(
+            secrets.mask_text(r#"{"a":"open\"sesame\\4711"}"#),
+            format!(r#"{{"a":"{MASK}"}}"#)
+        );
+    }
+
+    #[test]
+    fn all_patterns_compile() {
+        assert!(PATTERNS.0.is_some() && REFERENCE.is_some());
+    }
+
+    #[test]
+    fn a_faulty_pattern_hides_more_and_never_less() {
+        assert_eq!(Patterns::compile(&["a=(?<secret>.)", "pin=(?<secret>"]).mask("pin=7"), MASK);
+        assert_eq!(Patterns::compile(&["pin=."]).mask("a pin=7"), format!("a {MASK}"));
+    }
+
+    #[test]
+    fn a_value_of_an_unknown_type_is_also_hidden_in_a_trace() {
+        let pairs = [("t.code", "sesame"), ("t.count", "1"), ("topics", "orders")];
+        let config = Config::from(pairs.map(|(key, value)| (key.to_owned(), value.to_owned())));
+        let of_plugin = Secrets::new(None, BTreeSet::new(), &[&config]);
+        let of_transform =
+            Secrets::new(Some(BTreeSet::new()), BTreeSet::from(["t.code".to_owned()]), &[&config]);
+
+        for secrets in [of_plugin, of_transform] {
+            assert_eq!(secrets.mask_value("t.code", "sesame"), MASK);
+            assert_eq!(secrets.mask_text("orders, 1, sesame"), format!("orders, 1, {MASK}"));
         }
     }
 
