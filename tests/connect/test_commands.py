@@ -170,7 +170,8 @@ def test_a_setup_file_keeps_spellings_and_hides_passwords(cluster, tmp_path):
     assert sink.stored() == sink.config | {"a": "012345", "b": "off", "c": "1.10"}
 
     setup.write_text(connectors + "topics: [{name: other}]")
-    assert "connector spelled uses topic spelled" in cluster.chronik("apply", setup, "--prune", "--dry-run")
+    output = cluster.chronik("apply", setup, "--prune", "--dry-run", code=UNEXPECTED_STATE)
+    assert "connector spelled uses topic spelled" in output
 
 
 def test_a_connector_is_not_pruned_for_one_that_fails(cluster, tmp_path):
@@ -182,6 +183,17 @@ def test_a_connector_is_not_pruned_for_one_that_fails(cluster, tmp_path):
 
     assert "working: skipped" in cluster.chronik("apply", setup, "--prune", "--yes", code=PARTIAL)
     assert old.stored()
+
+    # The successor now matches the file, and still fails.
+    assert "working: skipped" in cluster.chronik("apply", setup, "--prune", "--yes", code=FAILED)
+    assert "would skip" in cluster.chronik("apply", setup, "--prune", "--dry-run", code=UNEXPECTED_STATE)
+    assert "successor is stored, but FAILED" in cluster.chronik("apply", setup, code=UNEXPECTED_STATE)
+    assert old.stored()
+
+    new.folder.mkdir()
+    new.command("restart")
+    cluster.chronik("apply", setup, "--prune", "--yes")
+    assert old.stored() is None
 
 
 def test_workers_are_suggested_without_a_cluster(cluster):

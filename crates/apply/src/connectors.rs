@@ -9,7 +9,9 @@ use chronik_admin::{
     failure::{Failure, FailureKind, Result},
     text::plain,
 };
-use chronik_connect::{CONCURRENCY, Cluster, ConnectorFile, ConnectorHealth, Plan, mask_patterns};
+use chronik_connect::{
+    CONCURRENCY, Cluster, ConnectorFile, ConnectorHealth, Plan, STEADY_TIME, mask_patterns,
+};
 use chronik_env::Env;
 use futures_util::{StreamExt as _, stream};
 
@@ -114,8 +116,12 @@ impl Planner<'_> {
             return self.add(Change::new(Kind::Create, object, Action::Connector(Some(plan))));
         }
 
-        // The removal of a key is skipped after a failure, so such a line has the request if there is one.
         let mut differences = plan.differences();
+        if differences.is_empty() {
+            return self.plan.unchanged_connectors.push(plan);
+        }
+
+        // The removal of a key is skipped after a failure, so such a line has the request if there is one.
         differences.sort_by_key(|difference| difference.new.is_some());
         let mut request = Some(plan);
         for one in differences {
@@ -127,9 +133,19 @@ impl Planner<'_> {
     }
 }
 
-/// Fails if a changed connector does not reach its state, as `connector create` does.
-pub(super) async fn check_states(changed: Vec<Arc<Plan>>) -> Result<()> {
-    let outcomes: Vec<_> = stream::iter(changed).map(fault).buffered(CONCURRENCY).collect().await;
+/// How long a connector is watched before it counts as running.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(super) enum Watch {
+    /// For a few seconds. A task that has just started can still fail at its first record.
+    UntilSteady,
+    /// Only if it seems to have failed. A run without differences then takes no longer than its requests.
+    IfUnhealthy,
+}
+
+/// Fails if a connector does not reach its state, as `connector create` does.
+pub(super) async fn check_states(connectors: Vec<Arc<Plan>>, watch: Watch) -> Result<()> {
+    let checks = stream::iter(connectors).map(|plan| fault(plan, watch));
+    let outcomes: Vec<_> = checks.buffered(CONCURRENCY).collect().await;
 
     let faults = Vec::from_iter(outcomes.into_iter().flatten());
     if faults.is_empty() {
@@ -139,7 +155,28 @@ pub(super) async fn check_states(changed: Vec<Arc<Plan>>) -> Result<()> {
         .help("`chronik why connector NAME` shows the cause."))
 }
 
-async fn fault(plan: Arc<Plan>) -> Option<String> {
+/// Fails unless the connectors of a file run, so that what they replace can be removed.
+pub(super) async fn check_replacements(
+    started: Vec<Arc<Plan>>,
+    unchanged: Vec<Arc<Plan>>,
+) -> Result<()> {
+    // An interrupted run can have started one of the unchanged connectors a moment ago. One pause serves them all, while a
+    // watch of each would take minutes for a large file.
+    if started.is_empty() && !unchanged.is_empty() {
+        tokio::time::sleep(STEADY_TIME).await;
+    }
+
+    check_states(started, Watch::UntilSteady).await?;
+    check_states(unchanged, Watch::IfUnhealthy).await
+}
+
+async fn fault(plan: Arc<Plan>, watch: Watch) -> Option<String> {
+    if watch == Watch::IfUnhealthy
+        && plan.state().await.is_ok_and(|connector| connector.health < ConnectorHealth::Warn)
+    {
+        return None;
+    }
+
     match plan.outcome().await {
         Ok(connector) if connector.health < ConnectorHealth::Warn => None,
         Ok(connector) => {

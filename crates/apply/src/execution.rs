@@ -4,6 +4,7 @@ use std::mem::take;
 
 use chronik_admin::{
     failure::{Failure, FailureKind, Result},
+    moves::Moves,
     observer::Observer,
 };
 use chronik_client::Client;
@@ -11,22 +12,35 @@ use chronik_client::Client;
 use super::{
     Mode, Plan, Services, Setup,
     change::RightsEffect,
-    connectors,
+    connectors::{self, Watch},
     planned_change::{PlannedChange, requests},
     topics,
 };
 
 impl Setup {
-    /// Asks the cluster whether it would accept the changes.
+    /// Finds out whether [`Self::execute`] would fail, without a change.
     ///
     /// # Errors
-    /// It would refuse one.
-    pub async fn validate(
+    /// The cluster would refuse a change, or a connector that already matches the file does not run.
+    pub async fn dry_run(
         &self,
         observer: &dyn Observer,
         client: &Client,
-        plan: Plan,
+        mut plan: Plan,
     ) -> Result<()> {
+        let has_removals = plan.changes.iter().any(PlannedChange::is_removal);
+        let unchanged = take(&mut plan.unchanged_connectors);
+        self.validate(observer, client, plan).await?;
+
+        let states = connectors::check_states(unchanged, Watch::IfUnhealthy).await;
+        if states.is_err() && has_removals {
+            observer.warn(&["a real run would skip all deletions and resets.".to_owned()]);
+        }
+        states
+    }
+
+    /// Asks the cluster whether it would accept the changes.
+    async fn validate(&self, observer: &dyn Observer, client: &Client, plan: Plan) -> Result<()> {
         let wanted = self.file.topics.as_deref().unwrap_or_default();
         let mut failures = Vec::new();
         for change in requests(plan.changes) {
@@ -56,7 +70,7 @@ impl Setup {
     /// that both the old and the wanted settings keep.
     ///
     /// # Errors
-    /// As [`Self::validate`].
+    /// The cluster would refuse a change.
     pub async fn check_before_resets(
         &self,
         observer: &dyn Observer,
@@ -74,7 +88,7 @@ impl Setup {
     /// Makes the changes of a plan.
     ///
     /// # Errors
-    /// A change has failed or was skipped. The others remain.
+    /// A change has failed or was skipped, or a connector of the file does not run. The other changes remain.
     pub async fn execute(
         &self,
         observer: &dyn Observer,
@@ -99,16 +113,31 @@ impl Setup {
         let mut may_remove = true;
         let mut may_widen = true;
         let mut started_connectors = Vec::new();
+        let mut unchanged_connectors = plan.unchanged_connectors;
+
+        // The earlier run would have waited here too, because a higher `min.insync.replicas` needs the new replicas.
+        if let Some(observer) = observer
+            && let Err(failure) =
+                Moves::new(observer, client, plan.unfinished_moves, None).complete().await
+        {
+            failures.push(failure);
+            total += 1;
+            may_remove = false;
+        }
 
         for change in changes {
             let is_removal = change.is_removal();
-            // A new connector that fails does not replace the one that is to be deleted.
-            if is_removal
-                && let Err(failure) = connectors::check_states(take(&mut started_connectors)).await
-            {
-                failures.push(failure);
-                total += 1;
-                may_remove = false;
+            // A connector that fails does not replace the one that is to be deleted, also if an earlier run has stored it.
+            if is_removal || change.is_last() {
+                let states = connectors::check_replacements(
+                    take(&mut started_connectors),
+                    take(&mut unchanged_connectors),
+                );
+                if let Err(failure) = states.await {
+                    failures.push(failure);
+                    total += 1;
+                    may_remove = false;
+                }
             }
 
             let connector = change.connector();
@@ -137,12 +166,14 @@ impl Setup {
             if matches!(effect, Some(RightsEffect::Narrows | RightsEffect::Mixed)) {
                 may_widen = false;
             }
-            // What is to be removed can lack its replacement.
-            if !is_removal {
+            // What is to be removed can lack its replacement. The request that removes a key of a connector also sets the others.
+            if !is_removal || connector.is_some() {
                 may_remove = false;
             }
         }
         Failure::summary(failures, total)?;
-        connectors::check_states(started_connectors).await
+
+        connectors::check_states(started_connectors, Watch::UntilSteady).await?;
+        connectors::check_states(unchanged_connectors, Watch::IfUnhealthy).await
     }
 }

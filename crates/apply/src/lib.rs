@@ -7,6 +7,8 @@
 //! **Invariants**
 //! - Nothing is changed before the whole file is read and compared.
 //! - Only [`Mode::Prune`] deletes or resets, only what a section of the file could name, and only after all other changes have succeeded.
+//! - A run judges the result, and not only its own changes. A connector of the file that has failed, and replicas of the file that
+//!   are still being copied, stop a removal in the second run as in the first.
 //! - The new values of a topic or group are set together. A policy without its retention could delete records.
 //! - No step permits what neither the old nor the new rights permit. Roles have two exceptions, because no request changes
 //!   more than one role: a role whose members and entries both change, which causes a warning, and a member of several roles that each

@@ -1,8 +1,11 @@
 //! The differences between a file and a cluster, and what a user should know before they are applied.
 
+use std::sync::Arc;
+
 use chronik_admin::{
     lookup::Unchecked,
     losses::{self, LOOKUPS_AT_ONCE},
+    reassignments::Reassignment,
     settings::Target,
 };
 use chronik_client::{Client, ConnectionOptions, Topic};
@@ -49,6 +52,10 @@ pub struct Plan {
     pub(crate) passwords: Vec<Change>,
     /// The topics that `changes` delete.
     pub(crate) deleted_topics: Vec<Topic>,
+    /// The connectors that match the file. A stored configuration does not show that a connector runs.
+    pub(crate) unchanged_connectors: Vec<Arc<chronik_connect::Plan>>,
+    /// The moves in progress that lead to the number of replicas in the file.
+    pub(crate) unfinished_moves: Vec<Reassignment>,
     pub(crate) warnings: Vec<String>,
     pub(crate) unchecked: Unchecked,
 }
@@ -66,6 +73,12 @@ impl Plan {
     #[must_use]
     pub fn has_changes(&self) -> bool {
         !self.changes.is_empty()
+    }
+
+    /// Whether its execution sends a request that changes the cluster. Otherwise it only checks the result of earlier runs.
+    #[must_use]
+    pub fn writes(&self) -> bool {
+        self.has_changes() || !self.passwords.is_empty()
     }
 
     /// The changes as a list for JSON, in which fields are added, but never renamed or removed.

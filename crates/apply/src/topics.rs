@@ -9,13 +9,14 @@ use chronik_admin::{
     mirrors,
     moves::{Moves, resize},
     observer::Observer,
-    reassignments,
+    reassignments::{self, Reassignment},
     rights::{self, Right},
     settings::{self, Setting, Target},
     topics::{NewTopic, add_partitions, create_topic, create_topics, delete_topics},
     undo,
+    units::plural,
 };
-use chronik_client::{Client, Error, Metadata, PartitionName, Topic, Topics};
+use chronik_client::{Client, Error, Metadata, Partition, PartitionName, Topic, Topics};
 use chronik_security::acl::Operation;
 use chronik_types::{ErrorCode, internal_topics::SCHEMAS};
 use serde::Serialize;
@@ -83,7 +84,9 @@ const MIRRORED: &str = "which topics a mirror copies";
 
 impl Planner<'_> {
     pub(super) async fn topics(&mut self, wanted: &[WantedTopic]) -> Result<()> {
-        let metadata = metadata_after_moves(self.client, wanted, &mut self.plan.unchecked).await?;
+        let AfterMoves { metadata, moves } =
+            after_moves(self.client, wanted, &mut self.plan.unchecked).await?;
+        self.await_moves(wanted, moves);
         let settings = settings_of_existing(self.client, wanted, &metadata).await?;
 
         // A topic that the user may not describe looks like a missing one.
@@ -135,6 +138,33 @@ impl Planner<'_> {
             self.prune_topics(unnamed).await?;
         }
         Ok(())
+    }
+
+    /// Plans to wait for the moves that lead to the replicas of the file. An interrupted run leaves such moves, and until
+    /// their end, the topic does not have what the file asks for. A move that keeps the number, as in a drain, is no obstacle.
+    fn await_moves(&mut self, wanted: &[WantedTopic], mut moves: Vec<Reassignment>) {
+        // A node that starts must not wait for copies that it can be needed for.
+        if self.mode == Mode::Start {
+            return;
+        }
+
+        let count_of = |want: &WantedTopic| usize::try_from(want.replicas?).ok();
+        let counts: BTreeMap<&str, Option<usize>> =
+            wanted.iter().map(|want| (want.name.as_str(), count_of(want))).collect();
+        moves.retain(|one| {
+            one.from.len() != one.to.len()
+                && counts.get(&*one.name.topic) == Some(&Some(one.to.len()))
+        });
+
+        let topics: BTreeMap<&str, usize> =
+            moves.iter().map(|one| (&*one.name.topic, one.to.len())).collect();
+        for (topic, count) in topics {
+            self.plan.warnings.push(format!(
+                "topic {topic} is still changing to {}; a run waits for that first.",
+                plural(count, "replica")
+            ));
+        }
+        self.plan.unfinished_moves = moves;
     }
 
     async fn prune_topics(&mut self, mut unnamed: Vec<Topic>) -> Result<()> {
@@ -229,22 +259,33 @@ pub(super) fn is_application_state(topic: &str) -> bool {
         || is_schema_history
 }
 
-/// All topics, with the replicas that their partitions will have. During a move, a partition lists the old and the new ones.
-async fn metadata_after_moves(
+/// The cluster as it will be when the moves in progress have ended.
+struct AfterMoves {
+    /// All topics, with the replicas that their partitions will have.
+    metadata: Metadata,
+    /// Empty if no move can matter for the file.
+    moves: Vec<Reassignment>,
+}
+
+/// During a move, a partition lists the old and the new replicas.
+async fn after_moves(
     client: &Client,
     wanted: &[WantedTopic],
     unchecked: &mut Unchecked,
-) -> Result<Metadata> {
+) -> Result<AfterMoves> {
     let metadata = client.metadata(Topics::All).await?;
-    let differs = |want: &WantedTopic| {
-        metadata.topic(&want.name).and_then(|topic| new_replicas(want, topic)).is_some()
+    let can_be_moving = |want: &WantedTopic| {
+        let Some(topic) = metadata.topic(&want.name).filter(|_| want.replicas.is_some()) else {
+            return false;
+        };
+        // A move that only adds replicas lists the wanted number from its start, and the new ones are not in sync.
+        let lacks_copy = |partition: &Partition| partition.in_sync.len() < partition.replicas.len();
+        new_replicas(want, topic).is_some() || topic.partitions.iter().any(lacks_copy)
     };
-    if !wanted.iter().any(differs) {
-        return Ok(metadata);
-    }
-
-    if !Right::DESCRIBE_CLUSTER.or_note(client, "the moves of replicas", unchecked).await {
-        return Ok(metadata);
+    if !wanted.iter().any(can_be_moving)
+        || !Right::DESCRIBE_CLUSTER.or_note(client, "the moves of replicas", unchecked).await
+    {
+        return Ok(AfterMoves { metadata, moves: Vec::new() });
     }
 
     // A move can end or begin between two requests, so the moves are read before and after the topics.
@@ -254,14 +295,13 @@ async fn metadata_after_moves(
 
     for topic in &mut metadata.topics {
         for partition in &mut topic.partitions {
-            if let Some(found) =
-                moves.remove(&PartitionName::new(topic.name.clone(), partition.index))
+            if let Some(found) = moves.get(&PartitionName::new(topic.name.clone(), partition.index))
             {
-                partition.replicas = found.to;
+                partition.replicas.clone_from(&found.to);
             }
         }
     }
-    Ok(metadata)
+    Ok(AfterMoves { metadata, moves: moves.into_values().collect() })
 }
 
 /// The settings of each topic of the file that exists.
@@ -395,7 +435,6 @@ pub(super) async fn apply(
 
 #[cfg(test)]
 mod tests {
-    use chronik_client::Partition;
     use chronik_types::Uuid;
 
     use super::*;

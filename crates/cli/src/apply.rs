@@ -104,30 +104,13 @@ async fn run_with(
     let risks = plan.risks_of_settings(&client).await;
     if args.dry_run {
         warn(&risks);
-        return Ok(setup.validate(context, &client, plan).await?);
+        return Ok(setup.dry_run(context, &client, plan).await?);
     }
 
     let has_changes = plan.has_changes();
-    if !has_changes && plan.uncompared_passwords() == 0 {
-        return Ok(());
-    }
-    setup.check_before_resets(context, services, &plan).await?;
-
-    let deletions = plan.deletions();
-    let resets = match confirmed {
-        Confirmed::Deletions => 0,
-        Confirmed::DeletionsAndResets => plan.resets(),
-    };
-    match deletions + resets {
-        0 => context.confirm_risks("Apply these changes.", &risks, args.yes)?,
-        losses => {
-            warn(&risks);
-            context.confirm_loss(
-                &summary(setup, deletions, resets),
-                &losses.to_string(),
-                args.yes,
-            )?;
-        }
+    if plan.writes() {
+        setup.check_before_resets(context, services, &plan).await?;
+        confirm(context, args, setup, &plan, &risks, confirmed)?;
     }
 
     setup.execute(context, &client, plan).await?;
@@ -135,6 +118,29 @@ async fn run_with(
         context.output.note("Applied.");
     }
     Ok(())
+}
+
+fn confirm(
+    context: &Context,
+    args: &ApplyArgs,
+    setup: &Setup,
+    plan: &Plan,
+    risks: &[String],
+    confirmed: Confirmed,
+) -> Result<()> {
+    let deletions = plan.deletions();
+    let resets = match confirmed {
+        Confirmed::Deletions => 0,
+        Confirmed::DeletionsAndResets => plan.resets(),
+    };
+
+    match deletions + resets {
+        0 => context.confirm_risks("Apply these changes.", risks, args.yes),
+        losses => {
+            warn(risks);
+            context.confirm_loss(&summary(setup, deletions, resets), &losses.to_string(), args.yes)
+        }
+    }
 }
 
 async fn show(context: &Context, client: &Client, plan: &Plan) -> Result<()> {

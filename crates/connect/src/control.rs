@@ -16,7 +16,7 @@ use super::{
 const SETTLE_TIMEOUT: Duration = Duration::from_secs(20);
 /// The time for which a task must have run or failed. Right after a request, it still has the state from before, and a task
 /// that starts can fail at its first record.
-const STEADY_TIME: Duration = Duration::from_secs(4);
+pub const STEADY_TIME: Duration = Duration::from_secs(4);
 const POLL_PAUSE: Duration = Duration::from_millis(250);
 
 /// A request that changes the state of a connector.

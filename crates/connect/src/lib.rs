@@ -34,7 +34,7 @@ use std::collections::BTreeMap;
 
 pub use self::{
     client::{Cluster, Options},
-    control::Action,
+    control::{Action, STEADY_TIME},
     diagnosis::{CHECKS, ConnectorDiagnosis, Kafka},
     error::{Error, Result},
     file::{ConnectorFile, FILE_BYTES_MAX},

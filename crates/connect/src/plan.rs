@@ -235,6 +235,14 @@ impl Plan {
         }
     }
 
+    /// The present state of the connector.
+    ///
+    /// # Errors
+    /// It does not exist, or no worker responds.
+    pub async fn state(&self) -> Result<ConnectorSummary> {
+        self.cluster.summary(&self.name).await
+    }
+
     /// The state after [`Self::apply`], when the tasks have started with the new configuration.
     ///
     /// # Errors

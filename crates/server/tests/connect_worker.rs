@@ -1,4 +1,4 @@
-//! A worker of Kafka Connect with the paused sink `a`, which answers each request with a fixed document.
+//! A worker of Kafka Connect that answers each request with a fixed document.
 
 use std::{
     io::{BufRead as _, BufReader, Read as _, Write as _},
@@ -19,15 +19,33 @@ pub struct Worker {
     pub changes: mpsc::Receiver<String>,
 }
 
+/// A sink with one task.
+pub struct Sink {
+    pub name: String,
+    pub config: Value,
+    /// The trace of the task, if that has failed.
+    pub trace: Option<String>,
+}
+
 impl Worker {
+    /// A worker with the paused sink `a`.
     pub fn start() -> Self {
+        Self::serve(of_paused_sink)
+    }
+
+    /// A worker with these sinks. It accepts their changes, which have no effect.
+    pub fn with_sinks(sinks: Vec<Sink>) -> Self {
+        Self::serve(move |target| of_sinks(&sinks, target))
+    }
+
+    fn serve(document: impl Fn(&str) -> Option<Value> + Send + 'static) -> Self {
         let listener = TcpListener::bind("127.0.0.1:0").unwrap();
         let url = format!("http://{}", listener.local_addr().unwrap());
         let (sender, changes) = mpsc::channel();
         thread::spawn(move || {
             for stream in listener.incoming().flatten() {
                 // A node that stops can leave a request incomplete.
-                let _ = respond(&stream, &sender);
+                let _ = respond(&stream, &sender, &document);
             }
         });
         Self { url, changes }
@@ -39,7 +57,11 @@ impl Worker {
     }
 }
 
-fn respond(mut stream: &TcpStream, changes: &mpsc::Sender<String>) -> Option<()> {
+fn respond(
+    mut stream: &TcpStream,
+    changes: &mpsc::Sender<String>,
+    document: &impl Fn(&str) -> Option<Value>,
+) -> Option<()> {
     let mut reader = BufReader::new(stream);
     let lines = (&mut reader).lines().map_while(Result::ok);
     let head = Vec::from_iter(lines.take_while(|line| !line.is_empty()));
@@ -65,7 +87,30 @@ fn respond(mut stream: &TcpStream, changes: &mpsc::Sender<String>) -> Option<()>
     stream.write_all(response.as_bytes()).ok()
 }
 
-fn document(target: &str) -> Option<Value> {
+fn of_sinks(sinks: &[Sink], target: &str) -> Option<Value> {
+    let info = |sink: &Sink| json!({"config": sink.config, "type": "sink"});
+    let status = |sink: &Sink| {
+        let state = if sink.trace.is_some() { "FAILED" } else { "RUNNING" };
+        let task = json!({"id": 0, "state": state, "trace": sink.trace});
+        json!({"connector": {"state": "RUNNING"}, "tasks": [task]})
+    };
+    if target.starts_with("/connectors?") {
+        let entry =
+            |sink: &Sink| (sink.name.clone(), json!({"status": status(sink), "info": info(sink)}));
+        return Some(sinks.iter().map(entry).collect());
+    }
+
+    let Some(path) = target.strip_prefix("/connectors/") else { return of_paused_sink(target) };
+    let (name, rest) = path.split_once('/').unwrap_or((path, ""));
+    let sink = sinks.iter().find(|sink| sink.name == name)?;
+    Some(match rest {
+        "status" => status(sink),
+        "topics" => json!({name: {"topics": []}}),
+        _ => info(sink),
+    })
+}
+
+fn of_paused_sink(target: &str) -> Option<Value> {
     let part = json!({"id": 0, "state": "PAUSED", "worker_id": "w:8083", "trace": "Error"});
     let status = json!({"connector": {"state": "PAUSED"}, "tasks": [part]});
     let config = json!({"connector.class": "Sink", "topics": "team.orders", "consumer.override.group.id": "team.sink"});

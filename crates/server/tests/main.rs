@@ -10,6 +10,7 @@
 )]
 
 mod apply;
+mod apply_twice;
 mod audit;
 mod best_copy;
 mod client;
