@@ -1,6 +1,8 @@
 """Three nodes with their command line and their consoles. Each output is checked for the password of the test sink."""
 
 import json
+import re
+import shlex
 import shutil
 import urllib.request
 
@@ -44,6 +46,12 @@ UNEXPECTED_STATE = 10
 def without_password(text):
     assert PASSWORD not in text
     return text
+
+
+def commands_in(output):
+    """The arguments of each command in a diagnosis. The problems of the cluster come before its line of state."""
+    diagnosis = output[re.search(r"^\S+: (FAILED|RUNNING|Empty|Stable), ", output, re.MULTILINE).start() :]
+    return [shlex.split(line) for line in re.findall(r"^  \$ chronik (.*)$", diagnosis, re.MULTILINE)]
 
 
 def wait_for(what, condition):

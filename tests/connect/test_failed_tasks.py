@@ -1,16 +1,9 @@
 """The cause of a failed task, and its remedy."""
 
 import re
-import shlex
 
-from connect_cluster import MASK, UNEXPECTED_STATE
+from connect_cluster import MASK, UNEXPECTED_STATE, commands_in
 from connectors import Sink
-
-
-def commands_in(output):
-    """The arguments of each command in a diagnosis. The problems of the cluster come before its line of state."""
-    diagnosis = output[re.search(r"^\S+: (FAILED|Empty|Stable), ", output, re.MULTILINE).start() :]
-    return [shlex.split(line) for line in re.findall(r"^  \$ chronik (.*)$", diagnosis, re.MULTILINE)]
 
 
 def test_a_failed_task_is_shown_and_restarted(cluster):

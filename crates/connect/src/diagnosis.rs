@@ -3,28 +3,27 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use chronik_admin::{
-    command_line::command,
     extent,
     findings::Finding,
     groups,
     lookup::{Lookup, Unchecked},
-    units::{count, plural},
+    units::plural,
 };
-use chronik_client::{Client, GroupType, Isolation, PartitionName, Range};
-use chronik_registry_client::{Decoder, Part};
+use chronik_client::{Client, GroupType, Isolation, Range};
+use chronik_registry_client::Decoder;
 use serde::Serialize;
 use utoipa::ToSchema;
 
 use super::{
     Cluster, ConnectorDescription, ConnectorHealth, ConnectorPart, Error, Result,
-    bad_record::{BadRecord, Converter, OFFSETS_MAX},
+    bad_record::ConverterFailure,
+    failed_converter,
+    lost_records::tolerates_errors,
     state::{PAUSED, RUNNING, STOPPED, UNASSIGNED},
 };
 
 /// What a diagnosis checks in each connector.
 pub const CHECKS: [&str; 2] = ["state of the connector", "states of its tasks"];
-/// Limit of the records that a diagnosis names.
-const RECORDS_MAX: usize = 3;
 /// Limit of the tasks in a sentence.
 const PARTS_MAX: usize = 4;
 const WAIT_FOR_WORKER: &str = "Connect waits for the return of a worker for scheduled.rebalance.max.delay.ms, which is five minutes \
@@ -51,6 +50,9 @@ pub struct ConnectorDiagnosis {
     pub findings: Vec<Finding>,
     /// What could not be checked.
     pub unchecked: Unchecked,
+    /// Whether a finding explains why records wait. Lost records do not, because the sink continues after them.
+    #[serde(skip)]
+    pub explains_standstill: bool,
 }
 
 impl Cluster {
@@ -76,10 +78,12 @@ impl Cluster {
         };
 
         let mut of_records = Vec::new();
-        let converter =
-            connector.parts.iter().find_map(|part| Converter::of_trace(part.trace.as_ref()?));
-        if let (Some(converter), Some(kafka), Some(unread)) = (converter, kafka, &unread) {
-            let searched = search(connector, &converter, kafka, unread).await;
+        let failure = connector
+            .parts
+            .iter()
+            .find_map(|part| ConverterFailure::of_trace(part.trace.as_ref()?));
+        if let (Some(failure), Some(kafka), Some(unread)) = (failure, kafka, &unread) {
+            let searched = failed_converter::findings(connector, &failure, kafka, unread).await;
             of_records = Lookup::from(searched)
                 .or_note("the record that does not decode", &mut unchecked)
                 .unwrap_or_default();
@@ -90,6 +94,14 @@ impl Cluster {
         findings.extend(of_records);
         findings.extend(live_workers.and_then(|live| on_lost_workers(connector, &live)));
         findings.extend(standstill(connector));
+        let explains_standstill = !findings.is_empty();
+
+        let tolerant = connector.config.as_ref().filter(|config| tolerates_errors(config));
+        if let (Some(config), Some(kafka), Some(unread)) = (tolerant, kafka, &unread) {
+            let lost = self.lost_records(connector, config, kafka, unread, &mut unchecked).await;
+            let lost = Lookup::from(lost).or_note("whether it skips records", &mut unchecked);
+            findings.extend(lost.into_iter().flatten());
+        }
 
         let lag = unread.map(|ranges| {
             ranges.iter().filter_map(|range| Some(range.end? - range.from)).sum::<i64>()
@@ -98,7 +110,7 @@ impl Cluster {
             .map(|lag| format!(", {} behind", plural(usize::try_from(lag).unwrap_or(0), "record")));
         let state =
             format!("{}: {}{}", summary.name, summary.state_text(), behind.unwrap_or_default());
-        ConnectorDiagnosis { state, lag, findings, unchecked }
+        ConnectorDiagnosis { state, lag, findings, unchecked, explains_standstill }
     }
 
     /// The offsets that a sink has not committed, in each of its partitions.
@@ -222,110 +234,5 @@ fn names(parts: &[&ConnectorPart]) -> String {
             format!("{} and {last}", earlier.join(", "))
         }
         _ => names.concat(),
-    }
-}
-
-/// The records at which a converter fails, and the way past them.
-async fn search(
-    connector: &ConnectorDescription,
-    converter: &Converter,
-    kafka: Kafka<'_>,
-    unread: &[Range],
-) -> Result<Vec<Finding>> {
-    let bounded = |range: &Range| Range {
-        end: range.end.map(|end| end.min(range.from.saturating_add(OFFSETS_MAX))),
-        ..range.clone()
-    };
-    let ranges = Vec::from_iter(unread.iter().map(bounded));
-    let config = connector.config.clone().unwrap_or_default();
-    let search = converter.search(kafka.client, kafka.decoder, &config, &ranges).await?;
-
-    let Some(first) = search.found.first() else {
-        let reason = if search.is_cut_short {
-            "the search has reached its time limit".to_owned()
-        } else {
-            format!(
-                "the next {} offsets of each partition have none that {} must refuse",
-                count(OFFSETS_MAX),
-                converter.class
-            )
-        };
-        return Err(Error::invalid(reason));
-    };
-    let starts: BTreeMap<&PartitionName, i64> =
-        unread.iter().map(|range| (&range.partition, range.from)).collect();
-    let mut findings = Vec::from_iter(
-        search
-            .found
-            .iter()
-            .take(RECORDS_MAX)
-            .map(|bad| bad_record(bad, converter, starts.get(&bad.partition).copied())),
-    );
-
-    // Without the check of the envelope, the sink would take each envelope for the content of its record.
-    let name = &connector.summary.name;
-    let end =
-        unread.iter().find(|range| range.partition == first.partition).and_then(|range| range.end);
-    if converter.needs_envelope()
-        && !first.is_among_envelopes(kafka.client, end.unwrap_or(first.offset)).await?
-    {
-        findings.push(remedy_for_plain_json(name, first.part));
-    }
-    findings.push(remedy_for_some_records(name, first.part));
-    Ok(findings)
-}
-
-fn bad_record(bad: &BadRecord, converter: &Converter, first_unread: Option<i64>) -> Finding {
-    let BadRecord { partition, offset, part, reason } = bad;
-    let text = format!(
-        "The {} at {partition} offset {offset} does not decode with {}: {reason}.",
-        part.name(),
-        converter.class
-    );
-    let earlier = first_unread.filter(|first| first < offset);
-    let evidence = earlier.map(|first| format!("The sink has committed only up to offset {first}, so a seek past this record would skip earlier ones."));
-
-    let index = partition.partition.to_string();
-    let offset = offset.to_string();
-    Finding { evidence, ..Finding::new(text) }.command(&[
-        "consume",
-        &partition.topic,
-        "-p",
-        &index,
-        "--from",
-        &offset,
-        "-n",
-        "1",
-    ])
-}
-
-fn remedy_for_plain_json(name: &str, part: Part) -> Finding {
-    let part = part.name();
-    let class = format!("{part}.converter=org.apache.kafka.connect.json.JsonConverter");
-    let setting = format!("{part}.converter.schemas.enable=false");
-    let text = format!(
-        "If no {part} in the topic has an envelope, tell the converter that they are plain JSON."
-    );
-    Finding::new(text).command(&["connector", "alter", name, &class, &setting])
-}
-
-fn remedy_for_some_records(name: &str, part: Part) -> Finding {
-    let legal = name
-        .replace(|letter: char| !letter.is_ascii_alphanumeric() && !"._-".contains(letter), "-");
-    let topic = format!("errors.deadletterqueue.topic.name=dlq.{legal}");
-    let text = format!(
-        "If the topic has another format, set {}.converter. If only some records are wrong, let the sink move those to a dead-letter topic.",
-        part.name()
-    );
-    // Connect's default is three replicas, and -1 selects that of the cluster.
-    let keys = [
-        "errors.tolerance=all",
-        &topic,
-        "errors.deadletterqueue.topic.replication.factor=-1",
-        "errors.deadletterqueue.context.headers.enable=true",
-    ];
-    Finding {
-        command: Some(command(&[&["connector", "alter", name], &keys[..]].concat())),
-        ..Finding::new(text)
     }
 }

@@ -18,12 +18,18 @@
 mod bad_record;
 mod client;
 mod control;
+mod converter;
 mod diagnosis;
 mod error;
+mod failed_converter;
 mod file;
+mod lost_records;
 mod offsets;
 mod plan;
 mod plugins;
+mod record_format;
+mod remedy;
+mod sample;
 mod secrets;
 pub mod settings;
 mod state;

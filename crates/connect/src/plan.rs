@@ -12,6 +12,7 @@ use super::{
     client::{connector_path, path},
     error::excerpt,
     plugins::PLUGINS,
+    remedy::DEAD_LETTER_TOPIC,
     secrets::Secrets,
     state::{PAUSED, RUNNING, STOPPED},
     subscription::Subscription,
@@ -183,7 +184,7 @@ impl Plan {
         let value = |key: &str| self.new.get(key).map(|text| text.trim());
         let subscription = Subscription::new(value);
         let is_read = subscription.matcher();
-        let dead_letters = value("errors.deadletterqueue.topic.name");
+        let dead_letters = value(DEAD_LETTER_TOPIC);
         topics
             .iter()
             .copied()

@@ -340,7 +340,7 @@ impl ConnectorSummary {
 }
 
 /// The last `Caused by` with all lines of its message. Those of suppressed exceptions are indented, and do not count.
-fn innermost_cause(trace: &str) -> String {
+pub(super) fn innermost_cause(trace: &str) -> String {
     let innermost = trace.rsplit_once("\nCaused by: ").map_or(trace, |(_, cause)| cause);
     let message = innermost
         .lines()

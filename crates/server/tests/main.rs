@@ -18,6 +18,7 @@ mod cluster;
 mod command_line;
 mod compatibility;
 mod connect_worker;
+mod connector_remedies;
 mod console;
 mod console_changes;
 mod containers;

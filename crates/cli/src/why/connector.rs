@@ -22,7 +22,7 @@ const GROUP_PREFIX: &str = "connect-";
 pub(super) async fn diagnose(context: &Context, name: &str) -> Result<Diagnosis> {
     let cluster = connect::of_connector(context, name).await?;
     let (connector, mut diagnosis) = examine(context, &cluster, name).await?;
-    if diagnosis.findings.is_empty() {
+    if !diagnosis.explains_standstill {
         diagnosis.findings.extend(next_step(&connector, diagnosis.lag));
     }
     Ok(in_common_form(name, diagnosis))
@@ -71,12 +71,19 @@ fn in_common_form(name: &str, diagnosis: ConnectorDiagnosis) -> Diagnosis {
     }
 }
 
-/// The diagnosis of the sink that has this group, if a selected Connect cluster has one that does not run.
+/// The findings about the sink of a group.
+pub(super) struct SinkDiagnosis {
+    pub diagnosis: Diagnosis,
+    /// Whether they explain the lag of the group.
+    pub explains_standstill: bool,
+}
+
+/// The diagnosis of the sink that has this group, if a selected Connect cluster has one with findings.
 pub(super) async fn of_group(
     context: &Context,
     group: &str,
     unchecked: &mut Unchecked,
-) -> Result<Option<Diagnosis>> {
+) -> Result<Option<SinkDiagnosis>> {
     let clusters = context.connect_clusters()?;
     let lists = join_all(clusters.iter().map(Cluster::list)).await;
     for (cluster, listed) in clusters.iter().zip(lists) {
@@ -94,9 +101,10 @@ pub(super) async fn of_group(
                 != Ok(true)
         {
             let (_, diagnosis) = examine(context, cluster, &sink.name).await?;
-            return Ok(
-                (!diagnosis.findings.is_empty()).then(|| in_common_form(&sink.name, diagnosis))
-            );
+            let explains_standstill = diagnosis.explains_standstill;
+            let diagnosis = in_common_form(&sink.name, diagnosis);
+            let has_findings = !diagnosis.findings.is_empty();
+            return Ok(has_findings.then_some(SinkDiagnosis { diagnosis, explains_standstill }));
         }
     }
     Ok(None)

@@ -49,9 +49,10 @@ pub(super) async fn diagnose(context: &Context, args: &GroupArgs) -> Result<Diag
         .map_or_else(Failure::into_lookup, Lookup::Known)
         .or_note("its connector", &mut unchecked)
         .flatten();
-    let of_group = diagnose_group(context, args, of_sink.is_some()).await;
+    let has_cause = of_sink.as_ref().is_some_and(|sink| sink.explains_standstill);
+    let of_group = diagnose_group(context, args, has_cause).await;
 
-    let mut diagnosis = match (of_group, of_sink) {
+    let mut diagnosis = match (of_group, of_sink.map(|sink| sink.diagnosis)) {
         // A task that fails at its first record commits nothing, and so leaves no group.
         (Err(failure), Some(of_sink)) if failure.exit == Exit::NotFound => of_sink,
         (Err(failure), _) => return Err(failure),
