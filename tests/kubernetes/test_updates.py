@@ -7,6 +7,7 @@ from pathlib import Path
 import pytest
 from control_plane import run, until
 from load import in_use
+from machine import Machine
 from release import CHART, PROGRAM, ROOT, VERSION, Release
 
 REPOSITORY = "registry.example:5000/chronik"
@@ -159,3 +160,54 @@ def test_the_hooks_pass_before_an_installation_as_argo_cd_runs_them(release):
     manifests = release.helm("template", "kafka", CHART, "--show-only=templates/job*")
     release.kubectl("apply", "--filename=-", input=manifests)
     release.kubectl("wait", "--for=condition=complete", "--timeout=2m", "job/kafka-drain", "job/kafka-remove")
+
+
+def test_a_running_cluster_gets_a_journal_volume_and_gives_it_back(release: Release) -> None:
+    def journals() -> set[str]:
+        return {file.relative_to(release.folder).parts[0] for file in release.folder.glob("*/**/*.journal")}
+
+    release.upgrade()
+    with in_use(release) as load:
+        # No other node could replace the records of this topic.
+        release.chronik("topic", "create", "single", "--partitions", "3", "--replicas", "1")
+        for partition in "012":
+            release.chronik("produce", "single", "--partition", partition, partition)
+
+        release.follow(release.refusal(journal={"enabled": True}), "kubectl")
+        pods = release.ready()
+        release.submit(journal={"enabled": True})
+        until("Kubernetes has failed to add the volume", lambda: "FailedUpdate" in release.kubectl("get", "events"))
+        load.progresses()
+        assert release.ready() == pods
+
+        for number in (1, 2, 3):
+            release.kubectl("delete", "pod", f"kafka-{number}", "--wait=false")
+            until("the new pod is ready", lambda number=number: number in release.ready())
+            load.progresses()
+        release.settle()
+        assert journals() == {f"journal-kafka-{number}" for number in (1, 2, 3)}
+
+        assert "journal.moveBack=true" in release.refusal()
+        release.upgrade(journal={"enabled": True, "moveBack": True})
+        assert journals() == {f"data-kafka-{number}" for number in (1, 2, 3)}
+
+        release.follow(release.refusal(), "kubectl")
+        release.upgrade()
+        assert sorted(release.chronik("consume", "single", "--all").split()) == ["0", "1", "2"]
+
+
+def test_a_journal_volume_that_never_arrives_has_a_remedy(release: Release, machine: Machine) -> None:
+    release.upgrade(replicaCount=1)
+    release.chronik("produce", "orders", "first")
+    machine.fits = lambda pod: all(volume["name"] != "journal" for volume in pod["spec"]["volumes"])
+    release.kubectl("delete", "statefulset", "kafka", "--cascade=orphan")
+    release.submit(replicaCount=1, journal={"enabled": True, "storageClass": "gp33"})
+    release.kubectl("delete", "pod", "kafka-1", "--wait=false")
+    until("the pod is pending", lambda: "Pending" in release.kubectl("get", "pods"))
+    assert "journal volumes cannot change" in release.refusal(replicaCount=1, journal={"enabled": True})
+
+    release.kubectl("delete", "statefulset", "kafka", "--cascade=orphan")
+    release.kubectl("delete", "pod", "kafka-1")
+    release.kubectl("delete", "pvc", "journal-kafka-1")
+    release.upgrade(replicaCount=1)
+    assert release.chronik("consume", "orders", "--all").split() == ["first"]

@@ -1,7 +1,9 @@
 """The Helm chart without a cluster: what it renders, what it refuses, and packaging/helm/check."""
 
+import fcntl
 import json
 import re
+import shutil
 import subprocess
 import tomllib
 from pathlib import Path
@@ -35,6 +37,13 @@ def render(values="", *options, chart=CHART):
         ("image: {tag: 20261230}", '"image": "chronik:20261230"'),
         ("storage: {size: 1Gi}", '"storage": "1Gi"'),
         ("persistence: {size: 2Gi}", '"storage": "2Gi"'),
+        ("journal: {enabled: true}", '"storage": "10Gi"'),
+        ("journal: {enabled: true, size: }", '"storage": "10Gi"'),
+        ("journal: {enabled: true, size: 5Gi}", '"storage": "5Gi"'),
+        ("journal: {enabled: true, storageClass: fast}", '"storageClassName": "fast"'),
+        ("journal: {enabled: true, storageClass: '-'}", '"storageClassName": ""'),
+        ("{journal: {enabled: true}, properties: '#journal.dir=/a'}", '"KAFKA_JOURNAL_DIR"'),
+        ("properties: journal.dir=/own", "journal.dir=/own"),
         ("nodeSelector: {disk: ssd}", '"nodeSelector": {"disk": "ssd"}'),
         ("imagePullSecrets: [{name: a}]", '"imagePullSecrets": [{"name": "a"}]'),
         ("podSecurityContext: {runAsUser: 7}", '"runAsUser": 7'),
@@ -65,6 +74,10 @@ def test_a_value_has_its_effect(values, expected):
         ("replicas: 4", "replicas"),
         ("replicaCount:", "replicaCount"),
         ("persistence: {sise: 1}", "sise"),
+        ("journal: {enable: true}", "enable"),
+        ("journal: {moveBack: true}", "needs journal.enabled"),
+        ('{journal: {enabled: true}, properties: "a=b\\n journal.dir = /a"}', "only one"),
+        ("{journal: {enabled: true}, extraEnv: [{name: KAFKA_JOURNAL_DIR, value: /a}]}", "only one"),
         ("external: {type: LoadBalancer}", "external.domain"),
         ("setup: {topics: [{name: a, partitons: 1}]}", "partitons"),
         ("setup: {acls: [{user: a, operations: [read]}]}", "resource"),
@@ -203,6 +216,68 @@ def test_check_needs_nothing_from_a_cluster():
     )
 
 
+def test_check_starts_nodes_with_a_journal_volume() -> None:
+    assert "3 nodes are ready" in run("packaging/helm/check", "--set", "journal.enabled=true,rackLabel=zone")
+
+
 def test_check_shows_why_a_node_has_ended(tmp_path):
     with pytest.raises(ValueError, match="num.partitions"):
         run("env", f"TMPDIR={tmp_path}", "packaging/helm/check", "--set", "properties=num.partitions=many")
+
+
+def move_journal(root: Path, *, back: bool = False) -> None:
+    """Runs the init container of the chart, with its volumes in `root`."""
+    manifests = render(json.dumps({"journal": {"enabled": True, "moveBack": back}}))
+    [nodes] = [manifest for manifest in manifests if manifest["kind"] == "StatefulSet"]
+    [container] = nodes["spec"]["template"]["spec"]["initContainers"]
+    variables = [f"{one['name']}={one['value'].replace('/var/lib', str(root))}" for one in container["env"]]
+    run("env", *variables, *container["command"])
+
+
+@pytest.fixture
+def journal_paths(tmp_path: Path) -> tuple[Path, Path]:
+    """A journal on the data volume, and its place on the empty journal volume."""
+    source = tmp_path / "chronik/data/journal"
+    source.mkdir(parents=True)
+    (source / "1.journal").write_text("records")
+    (tmp_path / "chronik-journal/lost+found").mkdir(parents=True)
+    return source, tmp_path / "chronik-journal/journal"
+
+
+@pytest.mark.parametrize("back", [False, True])
+@pytest.mark.parametrize("interrupted", ["copying", "comparing", "removing"])
+def test_an_interrupted_move_of_the_journal_continues_in_either_direction(
+    tmp_path: Path, journal_paths: tuple[Path, Path], interrupted: str, back: bool
+) -> None:
+    source, target = journal_paths
+    shutil.copytree(source, target)
+    if incomplete := {"copying": target, "removing": source}.get(interrupted):
+        (incomplete / "1.journal").write_text("rec")
+        incomplete.rename(incomplete.with_suffix(".partial"))
+
+    move_journal(tmp_path, back=back)
+
+    [file] = tmp_path.glob("**/*.journal")
+    assert file.parent == (source if back else target)
+    assert file.read_text() == "records"
+
+
+def test_the_journal_of_a_running_node_is_not_moved(tmp_path: Path, journal_paths: tuple[Path, Path]) -> None:
+    source, target = journal_paths
+    with (source.parent / ".lock").open("w") as lock:
+        fcntl.flock(lock, fcntl.LOCK_EX)
+        with pytest.raises(ValueError, match="still uses"):
+            move_journal(tmp_path)
+
+    assert not target.exists()
+
+
+def test_two_different_journals_are_both_kept(tmp_path: Path, journal_paths: tuple[Path, Path]) -> None:
+    _, target = journal_paths
+    target.mkdir()
+    (target / "1.journal").write_text("earlier records")
+
+    with pytest.raises(ValueError, match="different journals"):
+        move_journal(tmp_path)
+
+    assert {file.read_text() for file in tmp_path.glob("**/*.journal")} == {"records", "earlier records"}

@@ -56,6 +56,16 @@ persistence:
   storageClass: ""
 storage: {}
 
+# A second volume for the journal of each node; docs/sizing.md says when it pays. To add it to a running cluster, or to
+# remove it, follow docs/kubernetes.md. Below 4Gi, the node lowers its default sizes of the journal.
+journal:
+  enabled: false
+  size: 10Gi
+  # Empty: the default of the cluster, not the class in persistence.
+  storageClass: ""
+  # Each node moves its journal to its data volume at its next start. This is the first step to remove the volume.
+  moveBack: false
+
 # Requests and limits of each node.
 resources:
   requests: { cpu: 500m, memory: 1Gi }

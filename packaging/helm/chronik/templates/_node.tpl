@@ -1,5 +1,6 @@
 {{- /* The pod of a node. */}}
 {{- define "chronik.nodePod" -}}
+{{- $journal := .Values.journal | default dict }}
 {{- $external := .Values.external | default dict -}}
 metadata:
   labels: {{ merge (include "chronik.labels" . | fromYaml) (.Values.podLabels | default dict) | toJson }}
@@ -25,9 +26,14 @@ spec:
         matchLabels: {{- include "chronik.labels" $ | nindent 10 }}
     {{- end }}
     {{- end }}
-  {{- with .Values.rackLabel }}
-  # Only this container has a token for Kubernetes.
+  {{- if or $journal.enabled .Values.rackLabel }}
   initContainers:
+  {{- end }}
+  {{- if $journal.enabled }}
+    - {{- include "chronik.journalMover" . | nindent 6 }}
+  {{- end }}
+  {{- with .Values.rackLabel }}
+    # Only this container has a token for Kubernetes.
     - name: rack
       {{- include "chronik.container" $ | nindent 6 }}
       resources: {{ toJson $.Values.resources }}
@@ -91,6 +97,11 @@ spec:
           valueFrom: { fieldRef: { fieldPath: "metadata.labels['apps.kubernetes.io/pod-index']" } }
         - name: KAFKA_LOG_DIRS
           value: /var/lib/chronik/data
+        {{- if and $journal.enabled (not $journal.moveBack) }}
+        # The key is not in the file, because pods without the volume read that file too.
+        - name: KAFKA_JOURNAL_DIR
+          value: {{ include "chronik.journalDir" . }}
+        {{- end }}
         - name: KAFKA_CLUSTER_SECRET
           valueFrom: { secretKeyRef: {{ include "chronik.secretReference" . }} }
         {{- range .Values.extraEnv }}
@@ -121,6 +132,9 @@ spec:
       resources: {{ toJson .Values.resources }}
       volumeMounts:
         - { name: data, mountPath: /var/lib/chronik }
+        {{- if $journal.enabled }}
+        - { name: journal, mountPath: {{ include "chronik.journalDir" . | dir }} }
+        {{- end }}
         - { name: configuration, mountPath: /etc/chronik/server.properties, subPath: server.properties }
         {{- if include "chronik.setup" . }}
         - { name: configuration, mountPath: /etc/chronik/setup.yaml, subPath: setup.yaml }

@@ -45,18 +45,22 @@
   {{- end }}
 {{- end }}
 
-{{- /* Claims keep their class and size, also when restart.yaml replaces the StatefulSet. In other upgrades, Kubernetes refuses the change. */}}
-{{- $claim := (first (include (print .Template.BasePath "/nodes.yaml") . | fromYaml).spec.volumeClaimTemplates).spec }}
-{{- if and $running (not $state.hasServed) }}
-  {{- $before := (first $running.spec.volumeClaimTemplates).spec }}
-  {{- if ne (toJson $claim.storageClassName) (toJson $before.storageClassName) }}
-    {{- fail (printf "the storage class cannot change from %s. %s" ($before.storageClassName | default "the default") (include "chronik.startOver" .)) }}
-  {{- end }}
+{{- include "chronik.checkJournal" . }}
 
-  {{- /* Kubernetes stores other sizes in another spelling, such as 1024Gi as 1Ti. */}}
-  {{- $size := toString $claim.resources.requests.storage }}
-  {{- if and (regexMatch "^[1-9][0-9]{0,2}[MGT]i$" $size) (ne $size $before.resources.requests.storage) }}
-    {{- fail (printf "an upgrade cannot change the size of the volumes from %s; see \"Larger volumes\" in docs/kubernetes.md. %s" $before.resources.requests.storage (include "chronik.startOver" .)) }}
+{{- /* Claims keep their class and size, also when restart.yaml replaces the StatefulSet. In other upgrades, Kubernetes refuses the change. */}}
+{{- $claims := (include (print .Template.BasePath "/nodes.yaml") . | fromYaml).spec.volumeClaimTemplates }}
+{{- if and $running (not $state.hasServed) }}
+  {{- range $index, $claim := $claims }}
+    {{- $before := (index $running.spec.volumeClaimTemplates $index).spec }}
+    {{- if ne (toJson $claim.spec.storageClassName) (toJson $before.storageClassName) }}
+      {{- fail (printf "the storage class of the %s volumes cannot change from %s. %s" $claim.metadata.name ($before.storageClassName | default "the default") (include "chronik.startOver" $)) }}
+    {{- end }}
+
+    {{- /* Kubernetes stores other sizes in another spelling, such as 1024Gi as 1Ti. */}}
+    {{- $size := toString $claim.spec.resources.requests.storage }}
+    {{- if and (regexMatch "^[1-9][0-9]{0,2}[MGT]i$" $size) (ne $size $before.resources.requests.storage) }}
+      {{- fail (printf "an upgrade cannot change the size of the %s volumes from %s; see \"Larger volumes\" in docs/kubernetes.md. %s" $claim.metadata.name $before.resources.requests.storage (include "chronik.startOver" $)) }}
+    {{- end }}
   {{- end }}
 {{- end }}
 

@@ -34,3 +34,16 @@ spec:
         resources:
           requests:
             storage: {{ (.Values.storage).size | default (.Values.persistence).size | required "persistence.size is empty" }}
+    {{- if (.Values.journal).enabled }}
+    - metadata:
+        name: journal
+      spec:
+        accessModes: [ReadWriteOnce]
+        {{- with .Values.journal.storageClass }}
+        storageClassName: {{ ternary "" . (eq . "-") | quote }}
+        {{- end }}
+        resources:
+          requests:
+            {{- /* The default is here too, because `--reuse-values` takes those of the earlier chart. */}}
+            storage: {{ .Values.journal.size | default "10Gi" }}
+    {{- end }}
