@@ -29,7 +29,7 @@ export async function checkForms(page, name) {
 export async function complete(page, { fields, command, action, name }) {
   const dialog = page.getByRole("dialog");
   for (const [label, value] of Object.entries(fields)) {
-    const field = dialog.getByLabel(new RegExp(`^${label}`));
+    const field = dialog.getByLabel(new RegExp(`^${label}(?! encoding)`));
     if ((await field.evaluate((node) => node.tagName)) === "SELECT") await field.selectOption(value);
     else await field.fill(value);
   }

@@ -96,14 +96,14 @@ export function Produce({ topic, record }) {
             hint: file.isChosen ? "" : "The key gets its partition by the partitioner that the stored keys show.",
             input: { class: "code" },
           })),
-      key.select,
-      !record && !file.isChosen && use(Check, { label: "Write a tombstone", checked: isTicked, change: setTicked }),
-      deletes && el("p", { class: "label" }, TOMBSTONE_EFFECT),
       !file.isChosen &&
         !deletes &&
         (value.sentence ??
           use(TextArea, { label: "Value", value: value.text, change: value.setText, rows: 6, placeholder: '{"id": 1, "amount": 950}' })),
+      !record && !file.isChosen && use(Check, { label: "Write a tombstone", checked: isTicked, change: setTicked }),
+      deletes && el("p", { class: "label" }, TOMBSTONE_EFFECT),
       !record && !deletes && file.controls,
+      key.select,
       !deletes && value.select,
       subjects.value?.incomplete && el("p", { class: "label" }, `The schemas of the topic are unknown: ${subjects.value.incomplete}`),
       value.language === "PROTOBUF" &&
