@@ -138,6 +138,32 @@ pub fn inspect(
     Ok(())
 }
 
+/// The number of the last readable group of the journal in `dir`; 0 if it has none. Changes nothing.
+///
+/// # Errors
+///
+/// When a read fails.
+pub fn last_group(disk: &dyn Disk, dir: &Path) -> Result<u64, JournalOpenError> {
+    let slots = directory::read_slots(disk, dir)?;
+    let files = slots.into_iter().filter_map(|slot| match slot.block {
+        HeaderBlock::Valid(header) => Some((slot.path, header)),
+        _ => None,
+    });
+    let Some((path, header)) = files.max_by_key(|(_, header)| header.sequence) else {
+        return Ok(0);
+    };
+
+    let mut last = header.previous_last_group;
+    let mut visit = |item| {
+        if let InspectItem::Group { number, .. } = item {
+            last = number;
+        }
+    };
+    inspect_groups(disk, &path, header, ExpectedEnd::Unknown, &mut visit)
+        .map_err(|error| JournalOpenError::Io { path, error })?;
+    Ok(last)
+}
+
 fn describe(header: &FileHeader) -> String {
     let FileHeader { sequence, first_group, previous_last_group, oldest_live, .. } = header;
     format!(

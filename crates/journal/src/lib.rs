@@ -78,7 +78,7 @@ pub use erasure::Erasure;
 pub use file_header::JournalFormat;
 pub use gather::gather;
 pub use group_write::GroupWrite;
-pub use inspect::{InspectItem, inspect};
+pub use inspect::{InspectItem, inspect, last_group};
 pub use journal::Journal;
 pub use open::{JournalOpenError, OpenedJournal, RecoveredJournal, open};
 pub use options::{JournalOptions, submission_bytes_max};

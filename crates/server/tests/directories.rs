@@ -313,6 +313,22 @@ fn the_original_of_a_copied_journal_is_not_used_again() {
 }
 
 #[test]
+fn a_journal_that_was_copied_in_advance_is_refused() {
+    let machine = Machine::with_records("dir-early-copy", &[]);
+    machine.shell("cp -a a/journal stopped");
+    let node = machine.start("a,b", &[]);
+    machine.run(&node, "cp -a a/journal running; chronik produce later x");
+    drop(node);
+
+    for copy in ["stopped", "running"] {
+        machine.refuses("a,b", &[&format!("journal.dir={copy}")], "lacks its last records");
+    }
+    machine.shell("mv a/journal moved");
+    let node = machine.start("a,b", &["journal.dir=moved"]);
+    assert_eq!(machine.run(&node, "chronik consume later --all"), "x\n");
+}
+
+#[test]
 fn a_second_journal_is_refused_until_it_is_removed() {
     const FILES: &str = "for name in journal metadata-snapshots incarnations features";
     let machine = Machine::with_records("dir-journals", &[]);

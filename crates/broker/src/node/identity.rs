@@ -108,6 +108,14 @@ pub enum IdentityError {
         /// The file that has recorded later starts.
         record: PathBuf,
     },
+    /// `journal.dir` was copied before the last writes to its original.
+    #[error("{} is an outdated copy of the journal {}, and lacks its last records; remove the copy, and move the journal while the node is stopped; see docs/disks.md#move-the-journal", copy.display(), original.display())]
+    EarlyJournalCopy {
+        /// `journal.dir`.
+        copy: PathBuf,
+        /// The journal in the primary directory.
+        original: PathBuf,
+    },
     /// This data directory has been used, and the journal is missing.
     #[error("{} has been used by this node, but neither log.dirs nor journal.dir has its journal; mount the disk with the journal, and restore these keys. If this directory is a copy, copy it again from the stopped node. If that disk is lost, empty all data directories (docs/operations.md#replace-a-disk-or-a-node)", .0.display())]
     NoJournal(PathBuf),

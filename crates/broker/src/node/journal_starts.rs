@@ -33,6 +33,25 @@ pub(super) fn check(
     Ok(())
 }
 
+/// Refuses a copy of a journal if the node has written to the original since, without a start that is counted.
+pub(super) fn check_copy(
+    disk: &dyn Disk,
+    copy: &Path,
+    original: &Path,
+) -> Result<(), IdentityError> {
+    if read(disk, copy)? > read(disk, original)? {
+        return Ok(());
+    }
+
+    // The original is first, because both can be names of a journal that is being written.
+    let original_end = chronik_journal::last_group(disk, original)?;
+    if chronik_journal::last_group(disk, copy)? < original_end {
+        let (copy, original) = (copy.to_owned(), original.to_owned());
+        return Err(IdentityError::EarlyJournalCopy { copy, original });
+    }
+    Ok(())
+}
+
 /// Counts this start, if the journal is or has been in `journal.dir`. The directories must be locked.
 pub(super) fn count(
     disk: &dyn Disk,

@@ -35,9 +35,15 @@ pub fn find_journal(
     let is_original = |other: &FoundJournal| {
         configured.is_some_and(|dir| dir == other.dir || (owner.is_some() && other.owner == owner))
     };
-    let other = others.find(|other| !is_original(other));
+    let (originals, others): (Vec<_>, Vec<_>) = others.partition(is_original);
+    let other = others.into_iter().next();
     if let Some(found) = journal.as_ref().or(other.as_ref()) {
         journal_starts::check(disk, log_dirs, &found.dir)?;
+    }
+    if let Some(copy) = configured {
+        for original in originals.iter().filter(|original| original.dir != copy) {
+            journal_starts::check_copy(disk, copy, &original.dir)?;
+        }
     }
 
     match (journal, other) {
