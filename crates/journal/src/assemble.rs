@@ -12,9 +12,7 @@ use crate::frame::{FRAME_BYTES, padded};
 use crate::group::{Group, GroupBuilder};
 use crate::shared::{Submission, SubmissionContent};
 use crate::writer_error::WriterError;
-use crate::{
-    DurableRecord, JournalCompression, JournalFormat, JournalRecord, JournalWriter, WriteClass,
-};
+use crate::{DurableRecord, JournalFormat, JournalRecord, JournalWriter, WriteClass};
 
 /// Limit of the flush records repeated in one group, so that they do not delay submissions.
 const REPEAT_BYTES_MAX: usize = 256 << 10;
@@ -124,10 +122,7 @@ impl JournalWriter {
     fn group_builder(&self) -> Option<GroupBuilder> {
         let CurrentFile { format, sequence, salt, position, .. } = self.files.current.as_ref()?;
         let mut builder = GroupBuilder::new(*sequence, *salt, *position, self.files.next_group);
-        let compresses = *format >= JournalFormat::V4
-            && (self.saturation.is_saturated()
-                || self.shared.options.compression == JournalCompression::Always);
-        builder.compressor = compresses.then_some(self.compressor);
+        builder.permits_compression = *format >= JournalFormat::V4;
         if !crate::mutations::hide_groups_in_flight() {
             builder.in_flight = u32::try_from(self.in_flight.len()).unwrap_or(u32::MAX);
         }
@@ -150,8 +145,7 @@ impl JournalWriter {
         let bulk_max = self.bulk_turn.bytes();
         let mut added = 0;
         while let Some(submission) = self.queue.pop_if(builder.load.bulk_bytes < bulk_max, |next| {
-            // With the saved bytes, the limit of a group also limits the time for its compression.
-            let bytes = builder.bytes() + builder.saved_bytes + submission_bytes(next);
+            let bytes = builder.bytes() + submission_bytes(next);
             bytes <= group_max || (added == 0 && !has_repeated && bytes <= file_max)
         }) {
             added += 1;
@@ -163,7 +157,6 @@ impl JournalWriter {
                 builder.load.bulk_bytes += builder.bytes() - bytes_before;
             }
         }
-        self.compressor = builder.compressor.unwrap_or(self.compressor);
         (added > 0 || has_repeated || frees_space).then(|| builder.finish())
     }
 
@@ -207,7 +200,7 @@ impl JournalWriter {
     fn add_submission(&mut self, builder: &mut GroupBuilder, submission: Submission) {
         let Submission { log, ticket, content, cost, .. } = submission;
         builder.cost += cost;
-        let records = match content {
+        let (records, compressed) = match content {
             SubmissionContent::Vote(vote) => {
                 let lsn = builder.add_vote(vote.clone());
                 self.vote = Some(vote);
@@ -215,13 +208,14 @@ impl JournalWriter {
                 return;
             }
             SubmissionContent::Probe => return,
-            SubmissionContent::Records(records) => records,
+            SubmissionContent::Records { records, compressed } => (records, compressed),
         };
 
         let mut table = self.shared.table.lock();
         if let Some(partition) = table.mapping_due(log, builder.position()) {
             builder.add_mapping(log, partition);
         }
+        let mut compressed = compressed.into_iter();
         for record in records {
             let end = match &record {
                 JournalRecord::Append { last_offset, .. } => Some(Offset::next(*last_offset)),
@@ -229,7 +223,7 @@ impl JournalWriter {
             };
             self.files.has_batches |= end.is_some();
             let needs_flush = !matches!(record, JournalRecord::Flushed(_) | JournalRecord::Drop);
-            let lsn = builder.add_record(log, record);
+            let lsn = builder.add_compressed(log, record, compressed.next().flatten());
             if needs_flush {
                 table.add_unflushed(log, lsn);
             }
@@ -243,7 +237,7 @@ pub(crate) fn submission_bytes(submission: &Submission) -> usize {
     match &submission.content {
         SubmissionContent::Vote(vote) => entry::VOTE_BYTES + vote.len(),
         SubmissionContent::Probe => 0,
-        SubmissionContent::Records(records) => {
+        SubmissionContent::Records { records, .. } => {
             let record = |record| entry::entry_bytes(record) + entry::payload_bytes(record);
             entry::MAPPING_BYTES + records.iter().map(record).sum::<usize>()
         }

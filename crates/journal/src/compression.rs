@@ -3,20 +3,24 @@
 //! Records pass through the disk twice, and only recovery reads those in the journal. So on a saturated disk, a
 //! smaller journal leaves more of the rate to the segments. On any other disk it would only cost CPU time.
 //!
+//! The threads that submit batches compress them. On the one thread of the writer, LZ4 would limit a volume to 170 MB/s.
+//!
 //! ```text
 //! payload: | bytes of the batch 4 | CRC of the batch 4 | LZ4 block |
 //! ```
 
 use std::ops::RangeInclusive;
+use std::sync::atomic::{AtomicU32, Ordering};
 use std::time::Duration;
 
 use bytes::Bytes;
 
+use crate::JournalRecord;
 use crate::crc::crc32c;
 use crate::field_reader::FieldReader;
 
-/// The sizes of the batches that are compressed. A smaller one has few repetitions, and a larger one would keep the
-/// writer from other groups for too long.
+/// The sizes of the batches that are compressed. A smaller one has few repetitions, and a larger one would keep its
+/// log locked for too long.
 const BATCH_BYTES: RangeInclusive<usize> = if cfg!(chronik_sim) { 128 } else { 2 << 10 }..=4 << 20;
 /// The bytes of a payload before its LZ4 block.
 const PREFIX_BYTES: usize = 8;
@@ -27,8 +31,9 @@ const MEASURED_GROUP_BYTES_MIN: u32 = 16 << 10;
 const MEASURED_BYTES: u64 = 16 << 20;
 /// A disk is saturated if groups wait longer than this for each byte. LZ4 takes up to half of this time.
 const SATURATED_NANOS_PER_BYTE: u64 = 10;
-/// A saturation lasts for this many measurements, because the disk is briefly free between two flushes.
-const LASTING_MEASUREMENTS: u64 = 4;
+/// The number of the last eight measurements that must have waited so long. One stall of a fast disk shows in at most
+/// two, and a saturated disk is briefly free between two flushes.
+const SLOW_MEASUREMENTS_MIN: u32 = 3;
 
 /// The most batches that stay as they are after one that did not become smaller.
 const SKIPPED_BATCHES_MAX: u32 = 64;
@@ -50,8 +55,10 @@ pub struct Saturation {
     bytes: u64,
     /// The time that the groups with these `bytes` have taken beyond the latency.
     waited: Duration,
-    /// The measurements for which the disk still counts as saturated.
-    lasts_for: u64,
+    /// One bit for each of the last measurements, which is set if its groups have waited.
+    slow_measurements: u8,
+    /// See [`JournalStats::saturated_bytes`](crate::JournalStats::saturated_bytes).
+    pub saturated_bytes: u64,
 }
 
 impl Saturation {
@@ -69,48 +76,54 @@ impl Saturation {
         // Small groups count too, so that the compression ends when only they remain.
         self.bytes += u64::from(bytes);
         if self.bytes >= MEASURED_BYTES {
-            let is_saturated =
-                self.waited > Duration::from_nanos(self.bytes * SATURATED_NANOS_PER_BYTE);
-            self.lasts_for =
-                if is_saturated { LASTING_MEASUREMENTS } else { self.lasts_for.saturating_sub(1) };
+            let is_slow = self.waited > Duration::from_nanos(self.bytes * SATURATED_NANOS_PER_BYTE);
+            self.slow_measurements = self.slow_measurements << 1 | u8::from(is_slow);
+            if self.is_saturated() {
+                self.saturated_bytes += self.bytes;
+            }
             self.bytes = 0;
             self.waited = Duration::ZERO;
         }
     }
 
     pub fn is_saturated(&self) -> bool {
-        self.lasts_for > 0
+        self.slow_measurements.count_ones() >= SLOW_MEASUREMENTS_MIN
     }
 }
 
 /// Compresses batches, but tries only few of them while they do not become smaller, as is usual for those that their
 /// producers have compressed or encrypted.
-#[derive(Clone, Copy, Default)]
+///
+/// Threads share it without a lock. A lost update of a counter only changes which batch is tried.
+#[derive(Default)]
 pub struct Compressor {
     /// The consecutive batches that did not become smaller.
-    failures: u32,
+    failures: AtomicU32,
     /// The next batches that are not tried.
-    to_skip: u32,
+    to_skip: AtomicU32,
 }
 
 impl Compressor {
-    /// See [`compress`].
-    pub fn compress(&mut self, batch: &[u8], crc: Option<u32>) -> Option<Bytes> {
+    /// The compressed payload of an append; see [`compress`].
+    pub fn compress(&self, record: &JournalRecord) -> Option<Bytes> {
+        let JournalRecord::Append { batch, crc, .. } = record else { return None };
         if !BATCH_BYTES.contains(&batch.len()) {
             return None;
         }
-        if self.to_skip > 0 {
-            self.to_skip -= 1;
+        let to_skip = self.to_skip.load(Ordering::Relaxed);
+        if to_skip > 0 {
+            self.to_skip.store(to_skip - 1, Ordering::Relaxed);
             return None;
         }
 
-        let payload = compress(batch, crc);
+        let payload = compress(batch, *crc);
         if payload.is_some() {
-            self.failures = 0;
+            self.failures.store(0, Ordering::Relaxed);
         } else {
             // The distance grows slowly, so that a producer of random bytes takes little from one of JSON beside it.
-            self.to_skip = self.failures;
-            self.failures = SKIPPED_BATCHES_MAX.min(self.failures + 1);
+            let failures = self.failures.load(Ordering::Relaxed);
+            self.to_skip.store(failures, Ordering::Relaxed);
+            self.failures.store(SKIPPED_BATCHES_MAX.min(failures + 1), Ordering::Relaxed);
         }
         payload
     }
@@ -126,7 +139,8 @@ fn compress(batch: &[u8], crc: Option<u32>) -> Option<Bytes> {
         lz4_flex::block::compress_into(batch, payload.get_mut(PREFIX_BYTES..)?).ok()?;
     payload.truncate(PREFIX_BYTES + block_bytes);
 
-    (payload.len() <= batch.len() / 8 * 7).then(|| payload.into())
+    // The payload waits in the queue of a slow disk, and must not hold the memory for the worst case.
+    (payload.len() <= batch.len() / 8 * 7).then(|| Bytes::copy_from_slice(&payload))
 }
 
 /// The batch in a payload; `None` if [`compress`] has not made it.
@@ -145,6 +159,7 @@ pub fn decompress(payload: &[u8]) -> Option<Bytes> {
 #[cfg(test)]
 mod tests {
     use chronik_env::Rng;
+    use chronik_types::{LeaderEpoch, Offset};
 
     use super::*;
 
@@ -170,16 +185,23 @@ mod tests {
 
     #[test]
     fn few_batches_are_tried_until_one_becomes_smaller() {
-        let random = Rng::from_seed(1).bytes::<4_096>();
-        let mut compressor = Compressor::default();
+        let append = |batch: [u8; 4_096]| JournalRecord::Append {
+            base_offset: Offset::ZERO,
+            last_offset: Offset::ZERO,
+            epoch: LeaderEpoch(0),
+            batch: Bytes::copy_from_slice(&batch),
+            crc: None,
+        };
+        let (random, zeros) = (append(Rng::from_seed(1).bytes()), append([0; 4_096]));
+        let compressor = Compressor::default();
         let mut tried = 0;
         for _ in 0..10_000 {
-            tried += u32::from(compressor.to_skip == 0);
-            compressor.compress(&random, None);
+            tried += u32::from(compressor.to_skip.load(Ordering::Relaxed) == 0);
+            compressor.compress(&random);
         }
         assert!(tried < 200, "{tried}");
 
-        let compressed = (0..100).filter_map(|_| compressor.compress(&[0; 4_096], None)).count();
+        let compressed = (0..100).filter_map(|_| compressor.compress(&zeros)).count();
         assert!(compressed >= 100 - SKIPPED_BATCHES_MAX as usize);
     }
 
@@ -187,7 +209,7 @@ mod tests {
     fn only_a_wait_for_bytes_is_saturation() {
         let mut saturation = Saturation::default();
         let mut after = |bytes: u32, millis| {
-            for _ in 0..LASTING_MEASUREMENTS * MEASURED_BYTES / u64::from(bytes) {
+            for _ in 0..8 * MEASURED_BYTES / u64::from(bytes) {
                 saturation.add_group(bytes, Duration::from_millis(millis));
             }
             saturation.is_saturated()
@@ -197,5 +219,19 @@ mod tests {
         assert!((0..10).all(|_| after(1 << 20, 25)), "50 MB/s, without any fast group");
         assert!(!after(4 << 10, 50), "few operations");
         assert!(!after(64 << 10, 50), "the syncs have become slower");
+    }
+
+    #[test]
+    fn the_stalls_of_a_fast_disk_are_no_saturation() {
+        // 2 GB/s in four groups at once, which all wait for a stall of 300 ms in each second.
+        for first_stalled in 0..16 {
+            let mut saturation = Saturation::default();
+            for group in 0..10_000 {
+                let is_stalled = (first_stalled..first_stalled + 4).contains(&(group % 1_400));
+                let millis = if is_stalled { 300 } else { 2 };
+                saturation.add_group(1 << 20, Duration::from_millis(millis));
+                assert!(!saturation.is_saturated(), "group {group}");
+            }
+        }
     }
 }

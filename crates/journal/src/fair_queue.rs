@@ -148,7 +148,7 @@ mod tests {
     use crate::shared::SubmissionContent;
 
     fn submissions(list: &[(u64, u64)]) -> VecDeque<Submission> {
-        let content = || SubmissionContent::Records(Vec::new());
+        let content = || SubmissionContent::Records { records: Vec::new(), compressed: Vec::new() };
         list.iter()
             .map(|(log, ticket)| Submission {
                 log: LogId(*log),

@@ -3,7 +3,6 @@
 use bytes::Bytes;
 use chronik_types::TopicPartition;
 
-use crate::compression::Compressor;
 use crate::crc::salted;
 use crate::entry;
 use crate::frame::{FRAME_BYTES, FrameHeader, padded};
@@ -46,10 +45,10 @@ pub struct GroupBuilder {
     /// See [`FrameHeader::in_flight`].
     pub in_flight: u32,
     pub load: GroupLoad,
-    /// Set if batches are compressed.
-    pub compressor: Option<Compressor>,
-    /// The bytes that this has saved.
-    pub saved_bytes: usize,
+    /// Whether the format of the file has compressed batches.
+    pub permits_compression: bool,
+    /// The bytes that compression has saved.
+    saved_bytes: usize,
 }
 
 /// A group ready to be written.
@@ -94,7 +93,7 @@ impl GroupBuilder {
             repeated: 0,
             in_flight: 0,
             load: GroupLoad::default(),
-            compressor: None,
+            permits_compression: false,
             saved_bytes: 0,
         }
     }
@@ -134,8 +133,18 @@ impl GroupBuilder {
         entry::put_seal(&mut self.head);
     }
 
-    pub fn add_record(&mut self, log: LogId, mut record: JournalRecord) -> Lsn {
-        let is_compressed = self.compress(&mut record);
+    pub fn add_record(&mut self, log: LogId, record: JournalRecord) -> Lsn {
+        self.add_compressed(log, record, None)
+    }
+
+    /// Adds a record. The `compressed` payload replaces the batch of an append, if the format permits it.
+    pub fn add_compressed(
+        &mut self,
+        log: LogId,
+        mut record: JournalRecord,
+        compressed: Option<Bytes>,
+    ) -> Lsn {
+        let is_compressed = self.replace_batch(&mut record, compressed);
         let lsn = self.start_entry();
         let entry_at = self.head.len();
         entry::put_record(&mut self.head, log, &record);
@@ -161,11 +170,10 @@ impl GroupBuilder {
         lsn
     }
 
-    /// Replaces the batch of an append by its compressed form, if that is worthwhile.
-    fn compress(&mut self, record: &mut JournalRecord) -> bool {
+    /// Returns whether the record now has the compressed payload.
+    fn replace_batch(&mut self, record: &mut JournalRecord, compressed: Option<Bytes>) -> bool {
         let JournalRecord::Append { batch, crc, .. } = record else { return false };
-        let Some(compressor) = &mut self.compressor else { return false };
-        let Some(payload) = compressor.compress(batch, *crc) else { return false };
+        let Some(payload) = compressed.filter(|_| self.permits_compression) else { return false };
         self.saved_bytes += batch.len() - payload.len();
         *batch = payload;
         *crc = None;

@@ -2,6 +2,7 @@
 
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
+use std::sync::atomic::Ordering;
 
 use bytes::Bytes;
 use chronik_types::TopicPartition;
@@ -11,8 +12,8 @@ use crate::entry;
 use crate::frame::BLOCK_BYTES;
 use crate::shared::{JournalShared, RunState, SubmissionContent};
 use crate::{
-    BulkBudget, JournalFormat, JournalRecord, JournalStats, LogId, Reservation, ReserveError,
-    WriteClass,
+    BulkBudget, JournalCompression, JournalFormat, JournalRecord, JournalStats, LogId, Reservation,
+    ReserveError, WriteClass,
 };
 
 /// Handle of a running journal. Clones share the journal.
@@ -134,8 +135,25 @@ impl Journal {
             bytes as u64 <= self.shared.submission_bytes_max(),
             "a submission of {bytes} bytes is too large for the journal"
         );
-        let content = SubmissionContent::Records(records);
+        let compressed = self.compress(&records);
+        let content = SubmissionContent::Records { records, compressed };
         self.shared.submit(class, log, content, reservation.into_cost())
+    }
+
+    /// The compressed payload of each record; empty unless the journal compresses now.
+    fn compress(&self, records: &[JournalRecord]) -> Vec<Option<Bytes>> {
+        let is_wanted =
+            self.is_saturated() || self.shared.options.compression == JournalCompression::Always;
+        if !is_wanted || self.format() < JournalFormat::V4 {
+            return Vec::new();
+        }
+        records.iter().map(|record| self.shared.compressor.compress(record)).collect()
+    }
+
+    /// Whether the last groups have waited, because the disk is at its limit of bytes per second.
+    #[must_use]
+    pub fn is_saturated(&self) -> bool {
+        self.shared.is_saturated.load(Ordering::Relaxed)
     }
 
     /// The maximum bytes of batches in one submission, and so in one reservation.

@@ -3,7 +3,7 @@
 use std::collections::VecDeque;
 use std::path::PathBuf;
 use std::sync::Arc;
-use std::sync::atomic::AtomicU64;
+use std::sync::atomic::{AtomicBool, AtomicU64};
 use std::task::Waker;
 use std::thread::JoinHandle;
 
@@ -12,6 +12,7 @@ use chronik_env::{Clock, Disk};
 use chronik_types::Monotonic;
 use parking_lot::Mutex;
 
+use crate::compression::Compressor;
 use crate::erasure::SharedErasure;
 use crate::files::{JournalFiles, LiveFile};
 use crate::log_table::LogTable;
@@ -38,14 +39,18 @@ impl Submission {
 
     pub fn records(&self) -> &[JournalRecord] {
         match &self.content {
-            SubmissionContent::Records(records) => records,
+            SubmissionContent::Records { records, .. } => records,
             SubmissionContent::Vote(_) | SubmissionContent::Probe => &[],
         }
     }
 }
 
 pub enum SubmissionContent {
-    Records(Vec<JournalRecord>),
+    Records {
+        records: Vec<JournalRecord>,
+        /// The compressed payload of each record; empty while the journal does not compress.
+        compressed: Vec<Option<Bytes>>,
+    },
     Vote(Bytes),
     /// Causes a group, and adds nothing to it.
     Probe,
@@ -104,6 +109,9 @@ pub struct JournalShared {
     pub stats: Mutex<JournalStats>,
     /// The format of the next file.
     pub format: Mutex<JournalFormat>,
+    /// Set by the writer while its groups wait for the disk.
+    pub is_saturated: AtomicBool,
+    pub compressor: Compressor,
 
     /// Sequences of the live files, oldest first.
     pub live: Mutex<VecDeque<u64>>,
@@ -145,6 +153,8 @@ impl JournalShared {
         Self {
             data_dirs: Mutex::new(options.data_dirs.clone()),
             format: Mutex::new(options.format),
+            is_saturated: AtomicBool::new(false),
+            compressor: Compressor::default(),
             bulk: BulkBudget::new(Arc::clone(&clock)),
             options,
             disk,

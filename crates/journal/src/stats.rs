@@ -15,6 +15,8 @@ pub struct JournalStats {
     pub bytes: u64,
     /// Bytes that the compression of batches has saved.
     pub saved_bytes: u64,
+    /// Bytes of groups that were written while the disk was saturated.
+    pub saturated_bytes: u64,
     /// Bytes of live files in use.
     pub used_bytes: u64,
     /// Bytes reserved or queued, not yet written.
@@ -53,6 +55,7 @@ impl JournalStats {
             records: self.records + other.records,
             bytes: self.bytes + other.bytes,
             saved_bytes: self.saved_bytes + other.saved_bytes,
+            saturated_bytes: self.saturated_bytes + other.saturated_bytes,
             used_bytes: self.used_bytes + other.used_bytes,
             queue_bytes: self.queue_bytes + other.queue_bytes,
             write_times: self.write_times.plus(&other.write_times),

@@ -8,7 +8,7 @@ use std::time::Duration;
 use bytes::Bytes;
 use chronik_types::Monotonic;
 
-use crate::compression::{Compressor, Saturation};
+use crate::compression::Saturation;
 use crate::fair_queue::FairQueue;
 use crate::files::JournalFiles;
 use crate::frame::FRAME_BYTES;
@@ -52,8 +52,7 @@ pub struct JournalWriter {
     pub(crate) bulk_turn: BulkTurn,
     /// The moving average of the time for the write and the sync of a group.
     pub(crate) group_time: Duration,
-    pub(crate) saturation: Saturation,
-    pub(crate) compressor: Compressor,
+    saturation: Saturation,
     /// The last vote, repeated at the start of every file.
     pub(crate) vote: Option<Bytes>,
     /// The groups that are built and not yet reported durable, oldest first.
@@ -102,7 +101,6 @@ impl JournalWriter {
             queue,
             group_time,
             saturation: Saturation::default(),
-            compressor: Compressor::default(),
             vote,
             in_flight: VecDeque::new(),
             sealed,
@@ -275,6 +273,7 @@ impl JournalWriter {
         let (write_micros, sync_micros) = (micros(write_time), micros(sync_time));
         self.files.release(handle);
         self.saturation.add_group(group.padded, write_time + sync_time);
+        self.shared.is_saturated.store(self.saturation.is_saturated(), Ordering::Relaxed);
         self.shared.bulk.on_group(write_time + sync_time, group.load.has_light);
         self.shared.last_durable_group.store(group.number, Ordering::Release);
         if !group.effects.is_empty() {
@@ -300,6 +299,7 @@ impl JournalWriter {
             stats.records += records;
             stats.bytes += u64::from(group.padded);
             stats.saved_bytes += group.saved_bytes as u64;
+            stats.saturated_bytes = self.saturation.saturated_bytes;
             stats.write_times.add(write_micros);
             stats.sync_times.add(sync_micros);
             stats.last_group_began = began;

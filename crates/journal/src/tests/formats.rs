@@ -189,10 +189,11 @@ fn version_4_matches_its_golden_file() {
     let records = [append(0, batch(0, 3)), append(1, batch(1, 3_000))];
     let mut builder =
         GroupBuilder::new(header.sequence, header.salt, HEADER_BYTES, header.first_group);
-    builder.compressor = Some(crate::compression::Compressor::default());
+    builder.permits_compression = true;
     builder.add_mapping(LOG, PARTITION);
     for record in records.clone() {
-        builder.add_record(LOG, record);
+        let compressed = crate::compression::Compressor::default().compress(&record);
+        builder.add_compressed(LOG, record, compressed);
     }
     let built = builder.finish();
     let bytes = [built.head, built.payloads.concat()].concat();
