@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use super::{Finding, short_time};
+use super::{Finding, enumerate, short_time};
 use crate::{
     history::MinuteSummary,
     measurements::{ApiLatency, ClientUsage, DiskTimes, Latency},
@@ -63,7 +63,7 @@ pub fn findings_of_latency(latency: &Latency, clients: &[ClientUsage]) -> Vec<Fi
     let disks =
         disks.filter_map(|disk| slow_syncs(disk).or_else(|| slow_writes(disk, &latency.disks)));
     let slow = important(latency).filter(|api| work(api) >= SLOW_REQUEST_MS).filter_map(explain);
-    let delays: Vec<_> = disks.chain(slow).collect();
+    let delays: Vec<_> = disks.chain(double_writes(&latency.disks)).chain(slow).collect();
 
     let has_busy_disk = latency.disks.iter().any(|disk| disk.write_p99 >= Some(SLOW_REQUEST_MS));
     let heavy = heaviest_client(clients).filter(|_| has_busy_disk || !delays.is_empty());
@@ -95,6 +95,22 @@ fn slow_writes(disk: &DiskTimes, all: &[DiskTimes]) -> Option<Finding> {
         short_time(usual)
     );
     let evidence = "The disk can be at its limit of bytes or operations, or have another user. See `iostat -x` on the machine.";
+    Some(Finding::new(text).evidence(evidence.to_owned()))
+}
+
+/// The saturated disks whose throughput a second volume would about double.
+fn double_writes(disks: &[DiskTimes]) -> Option<Finding> {
+    let saturated = disks.iter().filter(|disk| disk.needs_journal_volume);
+    let nodes: Vec<String> = saturated.map(|disk| disk.node.to_string()).collect();
+    let text = match nodes.as_slice() {
+        [] => return None,
+        [node] => format!("The disk of node {node} is saturated, and writes most bytes twice."),
+        _ => format!(
+            "The disks of the nodes {} are saturated, and write most bytes twice.",
+            enumerate(nodes.into_iter())
+        ),
+    };
+    let evidence = "Small batches are written to the journal and later to a segment. A small second volume for the journal can nearly double the throughput; see docs/sizing.md#journal-volume.";
     Some(Finding::new(text).evidence(evidence.to_owned()))
 }
 
@@ -165,7 +181,13 @@ mod tests {
         Latency {
             apis: vec![ApiLatency { api: "Produce".to_owned(), requests: 9, phases }],
             slowest: Vec::new(),
-            disks: vec![DiskTimes { node: 3, sync: Some(sync), sync_p99: None, write_p99: None }],
+            disks: vec![DiskTimes {
+                node: 3,
+                sync: Some(sync),
+                sync_p99: None,
+                write_p99: None,
+                needs_journal_volume: false,
+            }],
             missing: missing.to_vec(),
         }
     }
@@ -200,6 +222,15 @@ mod tests {
     }
 
     #[test]
+    fn a_journal_volume_is_advised_for_double_writes() {
+        let mut latency = latency(0.2, 2.0, &[]);
+        latency.disks[0].needs_journal_volume = true;
+        let [finding] = &findings_of_latency(&latency, &[])[..] else { panic!("one finding") };
+        assert_eq!(finding.text, "The disk of node 3 is saturated, and writes most bytes twice.");
+        assert!(finding.evidence.as_ref().unwrap().contains("docs/sizing.md#journal-volume"));
+    }
+
+    #[test]
     fn a_requested_wait_is_not_slow() {
         let latency = latency(0.2, 0.4, &[]);
         assert_eq!(findings_of_latency(&latency, &[client(1, "import", 50e6)]), []);
@@ -227,6 +258,7 @@ mod tests {
                 sync: Some(0.5),
                 sync_p99: Some(1.0),
                 write_p99: Some(write),
+                needs_journal_volume: false,
             };
             let disks = (1..).zip(writes).map(disk).collect();
             let findings = findings_of_latency(&Latency { disks, ..latency(0.2, 0.5, &[]) }, &[]);

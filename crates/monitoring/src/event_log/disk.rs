@@ -1,31 +1,39 @@
-//! Disk watch: times of journal writes and syncs, and slow syncs.
+//! Disk watch: times of journal writes and syncs, slow syncs, and double writes on a saturated disk.
 
 use std::time::Duration;
 
 use chronik_core::event::Severity;
-use chronik_journal::JournalStats;
+use chronik_log::StorageStats;
 
 use crate::Monitoring;
 use crate::metrics::disk_times::DiskTimes;
 
 pub(super) const CHECK_INTERVAL: Duration = Duration::from_secs(10);
 
+/// A journal that writes less between two checks is not what saturates its disk.
+const BUSY_JOURNAL_BYTES: u64 = 32 << 20;
+
 /// The state at the last check.
 pub struct DiskWatch {
-    journal: JournalStats,
+    stats: StorageStats,
 }
 
 impl DiskWatch {
     pub fn new(monitoring: &Monitoring) -> Self {
-        Self { journal: monitoring.core.storage.stats().journal }
+        Self { stats: monitoring.core.storage.stats() }
     }
 
     pub fn check(&mut self, monitoring: &Monitoring) {
-        let journal = monitoring.core.storage.stats().journal;
-        let before = std::mem::replace(&mut self.journal, journal);
+        let options = &monitoring.core.options;
+        let stats = monitoring.core.storage.stats();
+        let stats_before = std::mem::replace(&mut self.stats, stats);
+        let (journal, before) = (stats.journal, stats_before.journal);
+
         let writes = journal.write_times.since(&before.write_times);
         let syncs = journal.sync_times.since(&before.sync_times);
-        let times = DiskTimes::new(monitoring.core.options.node_id.0, &writes, &syncs);
+        let mut times = DiskTimes::new(options.node_id.0, &writes, &syncs);
+        times.needs_journal_volume =
+            options.journal_dir.is_none() && is_saturated_by_double_writes(&stats_before, &stats);
         *monitoring.metrics.disk_times.lock() = times;
 
         let millis = (journal.slow_sync_micros - before.slow_sync_micros) / 1_000;
@@ -35,5 +43,41 @@ impl DiskWatch {
             count => format!("{count} disk syncs took {millis} ms."),
         };
         monitoring.core.add_node_event(Severity::Warn, text);
+    }
+}
+
+/// Whether the disk was at its limit between two checks, and most bytes have passed through the journal.
+fn is_saturated_by_double_writes(before: &StorageStats, now: &StorageStats) -> bool {
+    // The sums fall when a volume goes offline.
+    let added = |counter: fn(&StorageStats) -> u64| counter(now).saturating_sub(counter(before));
+    let journal_bytes = added(|stats| stats.journal.bytes);
+    let journaled_bytes = journal_bytes + added(|stats| stats.journal.saved_bytes);
+    let flushed_bytes = added(|stats| stats.flushed_bytes);
+
+    // Beside light writes, the bytes wait for the pace instead of the disk.
+    let is_paced = before.paced_volumes > 0 && now.paced_volumes > 0;
+    let has_waited = added(|stats| stats.journal.saturated_bytes) > journal_bytes / 2;
+    let is_saturated = journal_bytes >= BUSY_JOURNAL_BYTES && (is_paced || has_waited);
+    is_saturated && journaled_bytes > flushed_bytes / 2
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn only_a_saturated_disk_with_double_writes_needs_a_journal_volume() {
+        let needs = |journal_mb: u64, saturated_mb: u64, flushed_mb: u64, paced_volumes| {
+            let before = StorageStats { paced_volumes, ..StorageStats::default() };
+            let mut now = StorageStats { flushed_bytes: flushed_mb << 20, ..before };
+            now.journal.bytes = journal_mb << 20;
+            now.journal.saturated_bytes = saturated_mb << 20;
+            is_saturated_by_double_writes(&before, &now)
+        };
+        assert!(needs(300, 288, 300, 0));
+        assert!(needs(300, 0, 300, 1), "paced");
+        assert!(!needs(3000, 0, 3000, 0), "a fast disk");
+        assert!(!needs(100, 96, 500, 0), "direct writes");
+        assert!(!needs(2, 16, 0, 1), "light writes beside a rebuild");
     }
 }

@@ -15,6 +15,8 @@ pub struct DiskTimes {
     pub sync_p99_ms: Option<f64>,
     /// The time that 99 % of the writes do not exceed, in milliseconds.
     pub write_p99_ms: Option<f64>,
+    /// Whether the disk is saturated, and writes most bytes to both the journal and a segment.
+    pub needs_journal_volume: bool,
 }
 
 impl DiskTimes {
@@ -25,6 +27,7 @@ impl DiskTimes {
             sync_ms: syncs.quantile(0.5).map(millis),
             sync_p99_ms: syncs.quantile(0.99).map(millis),
             write_p99_ms: writes.quantile(0.99).map(millis),
+            needs_journal_volume: false,
         }
     }
 }

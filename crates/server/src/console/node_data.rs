@@ -137,6 +137,7 @@ fn latency((latency, missing): (chronik_broker::Latency, Vec<i32>)) -> Latency {
         sync: disk.sync_ms,
         sync_p99: disk.sync_p99_ms,
         write_p99: disk.write_p99_ms,
+        needs_journal_volume: disk.needs_journal_volume,
     });
     Latency { apis: apis.collect(), slowest: slowest.collect(), disks: disks.collect(), missing }
 }

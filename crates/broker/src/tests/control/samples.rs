@@ -478,6 +478,7 @@ pub(super) fn latency(g: &mut Samples) -> Latency {
             sync_ms: g.maybe(Samples::real),
             sync_p99_ms: g.maybe(Samples::real),
             write_p99_ms: g.maybe(Samples::real),
+            needs_journal_volume: false,
         }),
     }
 }
