@@ -41,7 +41,7 @@ pub use self::identity_provider::IdentityProvider;
 pub use self::listener_security::Authorizer;
 pub use self::node_authentication::NodeAuthentication;
 pub use self::registry_listener::RegistryListener;
-pub use self::resources::{Journal, Memory};
+pub use self::resources::{Concurrency, Journal, Memory};
 pub use self::sasl::Sasl;
 pub use self::setup::SetupFile;
 pub use self::tables::Tables;
@@ -132,6 +132,8 @@ pub struct NodeConfig {
     pub open_files_max: usize,
     /// `worker.threads`; `None` means one for each core.
     pub worker_threads: Option<NonZeroUsize>,
+    /// The numbers of other threads, which follow those of the workers.
+    pub concurrency: Concurrency,
     /// `log.format`.
     pub log_format: LogFormat,
     /// `log.level`: a level, or a filter by module.
@@ -327,6 +329,8 @@ pub fn parse(sources: &Sources) -> Result<NodeConfig, Vec<ConfigError>> {
     let environment = &sources.environment;
     let primary_dir = sources.primary_dir.as_ref().or(log_dirs.first());
     let memory_bytes = sources.machine.memory_bytes;
+    let worker_threads = NonZeroUsize::new(values.size("worker.threads"));
+    let cores = worker_threads.map_or(sources.machine.cores, NonZeroUsize::get);
     let host = tier::Host {
         roles,
         is_alone: only_voter,
@@ -359,7 +363,7 @@ pub fn parse(sources: &Sources) -> Result<NodeConfig, Vec<ConfigError>> {
         exposures,
         bootstrap_users,
         setup_file,
-        memory: resources::memory(&mut values, memory_bytes),
+        memory: resources::memory(&mut values, memory_bytes, cores),
         journal: resources::journal(&mut values, sources.machine.disk_bytes),
         tier,
         tables,
@@ -378,7 +382,8 @@ pub fn parse(sources: &Sources) -> Result<NodeConfig, Vec<ConfigError>> {
         journal_flush_interval: values.millis("journal.flush.interval.ms"),
         journal_erase_interval: values.millis("journal.erase.interval.ms"),
         open_files_max: values.size("log.open.files.max"),
-        worker_threads: NonZeroUsize::new(values.size("worker.threads")),
+        worker_threads,
+        concurrency: Concurrency::of_cores(cores),
         log_format: match values.text("log.format").as_str() {
             "json" => LogFormat::Json,
             _ => LogFormat::Text,

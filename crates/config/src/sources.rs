@@ -72,6 +72,8 @@ impl ConfigFile {
 pub struct Machine {
     /// Memory available to this process, in bytes.
     pub memory_bytes: u64,
+    /// The cores that this process can use.
+    pub cores: usize,
     /// The size of the smallest disk of the node, if it is known.
     pub disk_bytes: Option<u64>,
     /// The host name, advertised if `listeners` has no host.
@@ -82,7 +84,13 @@ pub struct Machine {
 
 impl Default for Machine {
     fn default() -> Self {
-        Self { memory_bytes: 4 << 30, disk_bytes: None, host_name: None, new_secret: String::new() }
+        Self {
+            memory_bytes: 4 << 30,
+            cores: 2,
+            disk_bytes: None,
+            host_name: None,
+            new_secret: String::new(),
+        }
     }
 }
 

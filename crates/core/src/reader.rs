@@ -20,9 +20,6 @@ use tokio::sync::Semaphore;
 
 use crate::reader::memory::FetchMemory;
 
-/// Maximum number of concurrent segment reads. More reads would only queue at the disk and hold buffers.
-const SEGMENT_READS_MAX: usize = 16;
-
 /// Reads logs within the node's limits for concurrent segment reads and for the memory of responses.
 pub struct LogReader {
     segments: SegmentReads,
@@ -37,9 +34,12 @@ pub enum Source {
 }
 
 impl LogReader {
-    /// `fetch_bytes_max` is the memory for the records of all clients.
-    pub fn new(fetch_bytes_max: usize, clock: Arc<dyn Clock>) -> Self {
-        Self { segments: SegmentReads::default(), memory: FetchMemory::new(fetch_bytes_max, clock) }
+    /// `fetch_bytes_max` is the memory for the records of all clients. `segment_reads` can run at once.
+    pub fn new(fetch_bytes_max: usize, segment_reads: usize, clock: Arc<dyn Clock>) -> Self {
+        Self {
+            segments: SegmentReads(Semaphore::new(segment_reads)),
+            memory: FetchMemory::new(fetch_bytes_max, clock),
+        }
     }
 
     /// Reads records for this node or another one.
@@ -80,14 +80,8 @@ impl LogReader {
     }
 }
 
-/// Runs reads on the blocking pool, at most [`SEGMENT_READS_MAX`] at a time.
+/// Runs reads on the blocking pool, a limited number at a time.
 struct SegmentReads(Semaphore);
-
-impl Default for SegmentReads {
-    fn default() -> Self {
-        Self(Semaphore::new(SEGMENT_READS_MAX))
-    }
-}
 
 impl SegmentReads {
     async fn read(&self, read: SegmentRead) -> Result<FetchedBatches, ReadError> {

@@ -102,7 +102,11 @@ impl Core {
         let leader = Arc::clone(&replication.leader);
         Self {
             partitions: Partitions::new(me, storage.clone(), committed.clone(), settings, leader),
-            reader: LogReader::new(options.fetch_bytes_max, Arc::clone(&env.clock)),
+            reader: LogReader::new(
+                options.fetch_bytes_max,
+                options.concurrency.segment_reads,
+                Arc::clone(&env.clock),
+            ),
             replication,
             replication_quotas: ReplicationQuotas::new(&options),
             unclean_recovery: UncleanRecovery::default(),

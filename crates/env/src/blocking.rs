@@ -43,12 +43,13 @@ pub async fn background<T: Send + 'static>(work: impl FnOnce() -> T + Send + 'st
 #[cfg(chronik_sim)]
 pub use blocking as background;
 
-/// Calls `work` for each item, on this thread and up to `threads - 1` new ones. Blocks.
+/// Calls `work` for each item, on this thread and up to `threads - 1` new ones, which have this `name`. Blocks.
 ///
 /// # Errors
 ///
 /// One of the errors. Items can then have been left out.
 pub fn try_concurrently<T: Sync, E: Send>(
+    name: &str,
     threads: usize,
     items: &[T],
     work: impl Fn(&T) -> Result<(), E> + Sync,
@@ -59,7 +60,8 @@ pub fn try_concurrently<T: Sync, E: Send>(
     };
     std::thread::scope(|scope| {
         // If a thread cannot be started, the others do its work.
-        let spawn = |_| std::thread::Builder::new().spawn_scoped(scope, run).ok();
+        let spawn =
+            |_| std::thread::Builder::new().name(name.to_owned()).spawn_scoped(scope, run).ok();
         let others: Vec<_> = (1..threads.min(items.len())).map_while(spawn).collect();
         others.into_iter().fold(run(), |result, other| {
             result.and(other.join().unwrap_or_else(|panic| std::panic::resume_unwind(panic)))
@@ -77,7 +79,7 @@ mod tests {
     fn items_run_at_the_same_time_and_no_error_is_lost() {
         for failing in 0..5 {
             let barrier = Barrier::new(4);
-            let result = try_concurrently(4, &[0, 1, 2, 3], |item| {
+            let result = try_concurrently("test", 4, &[0, 1, 2, 3], |item| {
                 barrier.wait();
                 if *item == failing { Err(*item) } else { Ok(()) }
             });

@@ -27,6 +27,10 @@ pub struct Options {
     /// Minimum size of a direct write: this much of a log is written to segments without the journal.
     /// If it is not `usize::MAX`, the owner must call `Volume::write_directly` when it is needed.
     pub direct_write_bytes: usize,
+    /// The number of threads with which the owner calls `Volume::write_directly`.
+    pub direct_writers: usize,
+    /// The most threads that share a flush of several logs.
+    pub flushers: usize,
     /// With `write.caching=true`, appends wait for the disk while more bytes of their log are not durable. Otherwise fast
     /// producers would fill the memory for unflushed records, which delays all logs.
     pub unsynced_bytes_max: usize,
@@ -51,6 +55,8 @@ impl Options {
             flush_small_bytes: 64 << 10,
             checkpoint_bytes: 2 << 20,
             direct_write_bytes: usize::MAX,
+            direct_writers: 4,
+            flushers: 1,
             unsynced_bytes_max: 1 << 20,
             cached_time: Duration::from_secs(1),
             open_files_max: 1_024,

@@ -177,6 +177,12 @@ impl DirectWriteQueue {
 }
 
 impl Volume {
+    /// See [`Options::direct_writers`](crate::Options::direct_writers).
+    #[must_use]
+    pub fn direct_writers(&self) -> usize {
+        self.shared.options.direct_writers
+    }
+
     /// Completes when [`Volume::write_directly`] is needed.
     pub async fn direct_write_needed(&self) {
         self.shared.direct_writes.needed.notified().await;

@@ -13,24 +13,22 @@
 //!   removed later.
 //! - The next round repeats a failed write. A failed sync stops the volume.
 //!
-//! **Not here:** the contents of segments (`segment::active`), writing the files (`flush_files`), flushes before
-//! there is pressure (`spread_flush`).
+//! **Not here:** the contents of segments (`segment::active`), the threads of a flush (`flush_batch`), writing the files
+//! (`flush_files`), flushes before there is pressure (`spread_flush`).
 
-use std::collections::{BTreeSet, HashSet, VecDeque};
+use std::collections::BTreeSet;
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
 
 use bytes::Bytes;
-use chronik_journal::{
-    FlushRecord, JournalRecord, LogId, Lsn, Reservation, ReserveError, WriteClass,
-};
+use chronik_journal::{FlushRecord, JournalRecord, LogId, Lsn, Reservation};
 use chronik_protocol::batch::BatchHeader;
 use chronik_types::{Offset, Timestamp, TopicPartition};
 
 use crate::config::LogConfig;
 use crate::dirs::dir_name;
 use crate::error::{FlushError, StorageStopped};
-use crate::flush_files::{FlushFiles, FlushedFiles};
+use crate::flush_files::FlushedFiles;
 use crate::leader_epochs::LeaderEpochs;
 use crate::log::{Log, LogState, WrittenLog};
 use crate::mutations;
@@ -60,8 +58,22 @@ pub struct FlushReport {
     pub copied_logs: usize,
     /// Bytes of batches that were copied.
     pub copied_bytes: usize,
+    /// The most threads that have shared a batch of logs.
+    pub flushers: usize,
     /// Errors. The affected logs are unchanged.
     pub errors: Vec<FlushError>,
+}
+
+impl FlushReport {
+    pub(crate) fn add(&mut self, other: Self) {
+        self.flushed_logs += other.flushed_logs;
+        self.flushed_bytes += other.flushed_bytes;
+        self.direct_writes += other.direct_writes;
+        self.copied_logs += other.copied_logs;
+        self.copied_bytes += other.copied_bytes;
+        self.flushers = self.flushers.max(other.flushers);
+        self.errors.extend(other.errors);
+    }
 }
 
 /// The flush of one log.
@@ -94,7 +106,7 @@ pub(crate) struct FlushPlan {
     /// Whether the log has cached appends. They can take seconds of a slow disk.
     pub(crate) is_cached: bool,
     /// Set for a direct write: the value of [`WithheldAppends::journaled`] when it was planned.
-    withheld: Option<u64>,
+    pub(crate) withheld: Option<u64>,
     /// The `FLUSHED` record. The active segment is set after the files are written.
     pub(crate) flush_record: FlushRecord,
     pub(crate) reservation: Option<Reservation>,
@@ -309,94 +321,6 @@ impl SharedVolume {
         self.admission.used() > self.admission.bytes_max() / 2
     }
 
-    /// Writes these logs, syncs their files and journals the result. The caller has locked
-    /// their files.
-    pub(crate) fn flush_batch(
-        self: &Arc<Self>,
-        logs: &[Arc<Log>],
-        extent: FlushExtent,
-        report: &mut FlushReport,
-    ) {
-        let mut seen = HashSet::new();
-        // A second plan of a log would add the same segments again.
-        let mut rest: VecDeque<_> =
-            logs.iter().filter(|log| seen.insert(Arc::as_ptr(log))).collect();
-        self.flush_next(&mut rest, extent, report);
-        while !rest.is_empty() && !self.is_stopped() {
-            self.admission.grant_waiting();
-            self.flush_next(&mut rest, extent, report);
-        }
-    }
-
-    /// Takes the first of these logs, and flushes them together.
-    fn flush_next(
-        self: &Arc<Self>,
-        logs: &mut VecDeque<&Arc<Log>>,
-        extent: FlushExtent,
-        report: &mut FlushReport,
-    ) {
-        let mut files = FlushFiles::new(self, extent, logs.len());
-        let mut written = Vec::new();
-        let mut planned_bytes = 0;
-        // Memory is freed only at the end. On a slow disk, producers would wait for seconds for a larger amount.
-        while planned_bytes <= self.admission.bytes_max() / 16
-            && let Some(log) = logs.pop_front()
-        {
-            let Some(mut plan) = log.plan_flush(self, extent) else { continue };
-            planned_bytes += plan.bytes;
-            // Without journal space for `FLUSHED`, writing the files is useless.
-            match self.reserve_flush_record(&plan.flush_record) {
-                Ok(reservation) => plan.reservation = Some(reservation),
-                Err(ReserveError::Stopped) => {
-                    report.errors.push(StorageStopped.into());
-                    logs.clear();
-                    break;
-                }
-                Err(refused) => {
-                    log.journal_withheld();
-                    report.errors.push(FlushError::NoJournalSpace(refused));
-                    continue;
-                }
-            }
-            let mut done = FlushedFiles::default();
-            match files.write(&plan, &mut done) {
-                Ok(()) => written.push((plan, done)),
-                Err(error) => {
-                    log.abort_flush(&done);
-                    // The metadata log has no repair that would end the refusal of appends.
-                    if log.class != WriteClass::Metadata && error.is_of_read() {
-                        log.suspect_after_flush(&error);
-                    }
-                    log.journal_withheld();
-                    tracing::warn!(
-                        topic = log.topic(), %error,
-                        "failed to flush a log; the next round retries it"
-                    );
-                    report.errors.push(error.into());
-                }
-            }
-        }
-        if let Err(error) = files.sync() {
-            // After a failed sync, the page cache and the disk can differ.
-            self.stop(format!("failed to sync segment files: {error}"));
-            report.errors.push(error.into());
-            return;
-        }
-        for (mut plan, done) in written {
-            let bytes = plan.bytes;
-            let log = Arc::clone(&plan.log);
-            if log.commit_flush(&mut plan, done) {
-                report.flushed_logs += 1;
-                report.direct_writes += usize::from(plan.withheld.is_some());
-                report.flushed_bytes += bytes;
-                self.counters.flushed_logs.fetch_add(1, Ordering::Relaxed);
-                self.counters.flushed_bytes.fetch_add(bytes as u64, Ordering::Relaxed);
-            } else {
-                log.journal_withheld();
-            }
-        }
-    }
-
     /// Copies the unflushed batches of a log to the head of the journal, in one group with a
     /// `FLUSHED` record that makes the originals obsolete. Does nothing for large logs and for logs
     /// with pending records: replay would read a pending record before the copies of earlier
@@ -459,7 +383,7 @@ impl Log {
 
     /// Prepares the flush of a log. `None` if there is nothing to flush, or if a truncation or a copy
     /// within the journal is not durable yet.
-    fn plan_flush(
+    pub(crate) fn plan_flush(
         self: &Arc<Self>,
         volume: &SharedVolume,
         extent: FlushExtent,
@@ -563,7 +487,7 @@ impl Log {
     }
 
     /// Records that a flush of this log failed or was aborted, so that its files are invalid.
-    fn abort_flush(&self, done: &FlushedFiles) {
+    pub(crate) fn abort_flush(&self, done: &FlushedFiles) {
         let mut state = self.lock();
         if let Some(written) = &mut state.written {
             written.abort_flush(done);
@@ -572,7 +496,7 @@ impl Log {
 
     /// Completes a flush whose files are synced by journaling `FLUSHED`. Returns `false` if the log
     /// was truncated during the flush.
-    fn commit_flush(self: &Arc<Self>, plan: &mut FlushPlan, done: FlushedFiles) -> bool {
+    pub(crate) fn commit_flush(self: &Arc<Self>, plan: &mut FlushPlan, done: FlushedFiles) -> bool {
         let mut state = self.lock();
         let LogState { offsets, written, closed, .. } = &mut *state;
         let Some(written) = written.as_mut() else { return false };

@@ -25,6 +25,7 @@ use crate::checkpoint;
 use crate::dirs::{STRAY_SUFFIX, dir_name};
 use crate::error::DiskError;
 use crate::flush::{FlushExtent, FlushPlan};
+use crate::flush_batch::FlushBatch;
 use crate::mutations;
 use crate::producer_snapshot::{encode, encode_kafka};
 use crate::producers::Producers;
@@ -72,6 +73,8 @@ pub(crate) struct FlushFiles<'s> {
     dirs: BTreeSet<PathBuf>,
     parents: BTreeSet<PathBuf>,
     extent: FlushExtent,
+    /// The most files that stay open until their sync.
+    files_max: usize,
     /// Whether this is a step of a flush that is spread over time, and keeps pace.
     is_spread: bool,
     /// [`FlushPlan::is_cached`] of the log that is being written.
@@ -84,14 +87,16 @@ pub(crate) struct FlushFiles<'s> {
 }
 
 impl<'s> FlushFiles<'s> {
-    pub(crate) fn new(shared: &'s Arc<SharedVolume>, extent: FlushExtent, logs: usize) -> Self {
+    pub(crate) fn new(shared: &'s Arc<SharedVolume>, batch: &FlushBatch<'_>) -> Self {
+        let extent = batch.extent;
         Self {
             shared,
             files: Vec::new(),
             dirs: BTreeSet::new(),
             parents: BTreeSet::new(),
             extent,
-            is_spread: extent == FlushExtent::Background && logs <= SPREAD_LOGS_MAX,
+            files_max: shared.files.files_max() / FLUSHES_AT_ONCE / batch.flushers,
+            is_spread: extent == FlushExtent::Background && batch.waiting_logs() <= SPREAD_LOGS_MAX,
             is_cached: false,
             bulk: shared.journal.bulk_budget().writer(),
             queued_bytes: 0,
@@ -174,7 +179,7 @@ impl<'s> FlushFiles<'s> {
             return Ok(());
         }
         let dirs: Vec<_> = self.dirs.iter().chain(&self.parents).collect();
-        try_concurrently(disk.concurrent_syncs(), &dirs, |dir| {
+        try_concurrently("flush-sync", disk.concurrent_syncs(), &dirs, |dir| {
             disk.sync_dir(dir).map_err(DiskError::io(dir))
         })
     }
@@ -184,7 +189,7 @@ impl<'s> FlushFiles<'s> {
         let files = std::mem::take(&mut self.files);
         if self.file_syncs.is_ok() && !mutations::leave_out_segment_sync() {
             let threads = self.shared.env.disk.concurrent_syncs();
-            self.file_syncs = try_concurrently(threads, &files, |(path, file)| {
+            self.file_syncs = try_concurrently("flush-sync", threads, &files, |(path, file)| {
                 file.sync_data().map_err(DiskError::io(path))
             });
         }
@@ -192,7 +197,7 @@ impl<'s> FlushFiles<'s> {
 
     /// A file stays open until its sync, and the first flush of a log writes seven.
     fn limit_open_files(&mut self) {
-        if self.files.len() >= self.shared.files.files_max() / FLUSHES_AT_ONCE {
+        if self.files.len() >= self.files_max {
             self.sync_files();
         }
     }

@@ -43,6 +43,7 @@ mod dirty_logs;
 mod error;
 mod file_locks;
 mod flush;
+mod flush_batch;
 mod flush_files;
 mod flush_stall;
 mod heavy_topics;

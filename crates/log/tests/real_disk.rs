@@ -52,6 +52,8 @@ fn options(root: &Path) -> Options {
     let mut options = Options::new(vec![root.join("data")], journal);
     options.unflushed_bytes_max = 2 << 20;
     options.cached_bytes_max = 256 << 10;
+    // As on a large machine.
+    options.flushers = 8;
     options
 }
 
@@ -262,6 +264,39 @@ async fn cached_appends_during_flushes_are_stored_once() {
     }
     storage.shutdown();
     flush.await.unwrap();
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn several_flushers_write_each_log_once() {
+    let root = root("flushers");
+    let options =
+        || Options { unflushed_bytes_max: 16 << 20, flush_small_bytes: 0, ..options(&root) };
+    let config = Arc::new(LogConfig { segment_bytes: 50_000, ..LogConfig::default() });
+    let (storage, completions, _) = Volume::open(Env::real(), options()).unwrap();
+    let completions = tokio::spawn(completions.run());
+    let logs: Vec<_> = (0..12).map(|index| open(&storage, index, &config)).collect();
+    let mut producers = tokio::task::JoinSet::new();
+    for (log, durable) in &logs {
+        producers.spawn(fill(storage.clone(), Arc::clone(log), durable.clone(), 1));
+    }
+    producers.join_all().await;
+
+    // No flush has kept up, so many logs are due at once.
+    let flusher = storage.clone();
+    let report = chronik_env::blocking(move || flusher.flush_round()).await;
+    assert!(report.errors.is_empty() && report.flushers > 1, "{report:?}");
+    assert_eq!(report.flushed_bytes as u64, storage.stats().flushed_bytes);
+    storage.shutdown();
+    completions.abort();
+    drop((logs, storage));
+    let _ = completions.await;
+
+    let (storage, _, _) = Volume::open(Env::real(), options()).unwrap();
+    for index in 0..12 {
+        let (log, _) = open(&storage, index, &config);
+        assert_eq!(read_all(&log), Vec::from_iter((0..300).map(|at| (1, at))));
+    }
+    storage.shutdown();
 }
 
 /// With `CHRONIK_KEEP=dir`, the files are kept there, so that `kafka-dump-log` can read them.

@@ -26,7 +26,6 @@ use crate::{
     http,
     listener::{HttpListener, HttpListenerError},
     node_client::{ClientListener, NodeHandle},
-    options,
 };
 
 /// Limit of the connections of `chronik console`.
@@ -61,7 +60,7 @@ pub(crate) fn of_node(
         node: node.clone(),
         node_id: config.node_id,
         listeners: login_listeners.clone(),
-        hashing_threads: options::handshake_threads(config),
+        hashing_threads: config.concurrency.handshakes,
         logins: OnceLock::new(),
     };
     let anonymous = Caller::anonymous(shown.local_address());

@@ -1,4 +1,4 @@
-//! Properties of this machine: memory, host name, limit of open files.
+//! Properties of this machine: memory, cores, host name, limit of open files.
 
 use std::path::PathBuf;
 
@@ -15,7 +15,8 @@ pub(crate) fn detect(disk: &dyn Disk) -> Machine {
     let memory_bytes = crate::cgroup::memory_limit(disk).map_or(total, |limit| limit.min(total));
     let host_name = uname().nodename().to_str().ok().map(str::to_owned);
     let host_name = host_name.filter(|name| !name.is_empty());
-    Machine { memory_bytes, disk_bytes: None, host_name, new_secret: new_secret() }
+    let cores = std::thread::available_parallelism().map_or(1, usize::from);
+    Machine { memory_bytes, cores, disk_bytes: None, host_name, new_secret: new_secret() }
 }
 
 /// The size of the smallest disk of a node. A directory that does not exist will be on the disk of its parent.

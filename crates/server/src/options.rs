@@ -52,7 +52,7 @@ pub(crate) fn net(config: &NodeConfig, open_files: usize) -> chronik_net::Option
         request_memory_bytes: config.memory.request_bytes,
         drain_timeout: DRAIN_TIMEOUT,
         login_message_max_bytes: network.login_message_max_bytes,
-        handshake_threads: handshake_threads(config),
+        handshake_threads: config.concurrency.handshakes,
         cluster_secret: matches!(config.node_authentication, NodeAuthentication::Secret { .. }),
         http_response: http_response(config),
         ..chronik_net::Options::default()
@@ -94,12 +94,6 @@ fn http_response(config: &NodeConfig) -> Bytes {
          Content-Security-Policy: default-src 'none'\r\nX-Content-Type-Options: nosniff\r\n\
          Content-Length: {length}\r\nConnection: close\r\n\r\n{body}"
     ))
-}
-
-/// A quarter of the worker threads, at least one.
-pub(crate) fn handshake_threads(config: &NodeConfig) -> usize {
-    let workers = config.worker_threads.or_else(|| std::thread::available_parallelism().ok());
-    workers.map_or(1, |workers| workers.get().div_ceil(4))
 }
 
 /// Limit of open segment files: the configured value, but at most an eighth of the process limit.
@@ -176,6 +170,7 @@ pub(crate) fn broker(
         decompression,
         key_map_bytes_max: config.memory.key_map_bytes_max,
         fetch_bytes_max: config.memory.fetch_bytes,
+        concurrency: config.concurrency,
         open_files_max: segment_files(config, open_files),
         unflushed_bytes_max: config.memory.unflushed_bytes,
         cached_bytes_max: config.memory.cached_bytes,

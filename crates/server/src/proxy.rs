@@ -109,7 +109,7 @@ impl<'c> Prepared<'c> {
         let proxy =
             Proxy::new(env.clone(), Arc::new(cluster), &options, &mut node.registry().lock());
 
-        let threads = options::handshake_threads(config);
+        let threads = config.concurrency.handshakes;
         let advertised = config.listeners.iter().map(|listener| &listener.advertised_host);
         let of_pages = settings.origins.iter().filter_map(|origin| cors::host_of(origin));
         let gate = Gate {

@@ -90,7 +90,7 @@ impl<'c> Prepared<'c> {
         };
         let url = options::url(config, &settings.address, listener.port);
 
-        let threads = options::handshake_threads(config);
+        let threads = config.concurrency.handshakes;
         let advertised = config.listeners.iter().map(|listener| &listener.advertised_host);
         let state = Registry {
             registry,

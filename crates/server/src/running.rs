@@ -191,12 +191,11 @@ impl Running {
             None => None,
         };
         if let Some((logins, listeners)) = metrics_logins.zip(metrics_login) {
-            logins
-                .get_or_init(|| started.http_logins(listeners, options::handshake_threads(config)));
+            logins.get_or_init(|| started.http_logins(listeners, config.concurrency.handshakes));
         }
         if let Some(admin) = config.admin_listener.as_ref().filter(|_| admin_port.is_some()) {
             catalog.get_or_init(|| {
-                iceberg::Catalog::new(&started, admin, options::handshake_threads(config))
+                iceberg::Catalog::new(&started, admin, config.concurrency.handshakes)
             });
         }
         // The first requests of the proxy wait for this lock, and so find the node.

@@ -69,9 +69,7 @@ pub(crate) fn spawn(broker: &Arc<Broker>, lifecycle: &Arc<Lifecycle>) {
 /// metadata can be written only when a flush has released journal space.
 pub(crate) fn spawn_flush(volume: &Volume, stop: &watch::Receiver<bool>) {
     spawn_for(volume, stop, flush(volume.clone()));
-    /// One writer copies records to the page cache while others wait for the disk.
-    const DIRECT_WRITERS: usize = 4;
-    for _ in 0..DIRECT_WRITERS {
+    for _ in 0..volume.direct_writers() {
         spawn_for(volume, stop, write_directly(volume.clone()));
     }
     spawn_for(volume, stop, watch_flush(volume.clone()));

@@ -554,6 +554,8 @@ fn storage_options(
     let mut storage = chronik_log::Options::new(log_dirs, journal);
     storage.unflushed_bytes_max = options.unflushed_bytes_max;
     storage.cached_bytes_max = options.cached_bytes_max;
+    storage.flushers = options.concurrency.flushers;
+    storage.direct_writers = options.concurrency.direct_writers;
     storage.open_files_max = options.open_files_max;
     storage.producers_per_log_max = options.producers_per_partition_max;
     storage.checkpoint_bytes = u64::from(options.journal_file_bytes / CHECKPOINTS_PER_FILE);

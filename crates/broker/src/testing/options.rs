@@ -57,6 +57,7 @@ pub(super) fn of_node(id: i32, replica_lag_time_max: Duration, cached_bytes_max:
         producers_per_partition_max: 100_000,
         key_map_bytes_max: 1 << 20,
         fetch_bytes_max: 128 << 20,
+        concurrency: chronik_config::Concurrency::of_cores(2),
         open_files_max: 100,
         unflushed_bytes_max: 64 << 20,
         cached_bytes_max,

@@ -97,7 +97,7 @@ broker_table! { OWN;
     "schema.registry.max.bytes": Long = Some("268435456"), AtLeast(0), ClusterWide,
         "The total size of all schemas above which the schema registry refuses new ones. Each broker keeps them in memory.";
     "worker.threads": Int = Some("0"), AtLeast(0), ReadOnly,
-        "The number of worker threads; 0 means one for each core. For several nodes on one machine, divide the cores between them.";
+        "The number of worker threads; 0 means one for each core. The threads and buffers for reads and writes of segments follow this number. For several nodes on one machine, divide the cores between them.";
     "log.format": String = Some("text"), OneOf(&["text", "json"]), ReadOnly,
         "The format of the log output of this process.";
     "log.level": String = Some("info"), NonEmpty, ClusterWide,
@@ -147,7 +147,7 @@ broker_table! { OWN;
     "memory.request.bytes": Long = None, AtLeast(1048576), ReadOnly,
         "Memory for requests that are being received and handled. Default: 1/16 of the machine's memory, at most 1 GiB.";
     "memory.unflushed.bytes": Long = None, AtLeast(1048576), ReadOnly,
-        "Memory for records that are not yet in segment files; appends wait while it is full. Each data directory with a journal has an equal part. Default: 1/8 of the machine's memory, at most 256 MiB.";
+        "Memory for records that are not yet in segment files; appends wait while it is full. Each data directory with a journal has an equal part. Default: 32 MiB for each worker thread, from 256 MiB to 1 GiB, and at most 1/8 of the machine's memory.";
     "memory.cached.bytes": Long = Some("33554432"), AtLeast(0), ReadOnly,
         "Memory for recent records that are already in segment files; older records are read through the page cache. The default is at most 1/16 of the machine's memory.";
     "memory.decompressed.batch.max.bytes": Int = Some("104857600"), AtLeast(1048576), ReadOnly,

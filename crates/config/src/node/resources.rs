@@ -1,4 +1,4 @@
-//! Limits of memory and of the journal, whose defaults follow the size of the machine.
+//! Limits of memory, of threads and of the journal, whose defaults follow the size of the machine.
 //!
 //! **Invariant:** the default limits of memory add up to less than the memory of the machine or its control group.
 
@@ -27,6 +27,32 @@ pub struct Memory {
     pub key_map_bytes_max: usize,
     /// Memory for the records of Fetch responses that are read from segments.
     pub fetch_bytes: usize,
+}
+
+/// The numbers of threads for work that blocks. Each is a limit: threads without work cost nothing.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct Concurrency {
+    /// The threads that share a flush of one volume.
+    pub flushers: usize,
+    /// The direct writes of one volume. One copies records to the page cache while others wait for the disk.
+    pub direct_writers: usize,
+    /// The reads of segments on all volumes. More would only queue at the disks and hold buffers.
+    pub segment_reads: usize,
+    /// The threads for TLS handshakes.
+    pub handshakes: usize,
+}
+
+impl Concurrency {
+    /// The numbers for a node with this many cores.
+    #[must_use]
+    pub fn of_cores(cores: usize) -> Self {
+        Self {
+            flushers: (cores / 4).clamp(1, 8),
+            direct_writers: (cores / 2).clamp(4, 16),
+            segment_reads: (cores * 2).clamp(16, 128),
+            handshakes: cores.div_ceil(4),
+        }
+    }
 }
 
 /// Settings of the journal.
@@ -73,7 +99,7 @@ fn size(bytes: u64) -> usize {
 }
 
 /// The default of the cache does not grow, because a larger cache would only duplicate the page cache.
-pub(super) fn memory(values: &mut Values<'_>, machine_bytes: u64) -> Memory {
+pub(super) fn memory(values: &mut Values<'_>, machine_bytes: u64, cores: usize) -> Memory {
     const UNFLUSHED: &str = "memory.unflushed.bytes";
     if machine_bytes < MEMORY_BYTES_MIN {
         let available = machine_bytes / MIB;
@@ -88,12 +114,17 @@ pub(super) fn memory(values: &mut Values<'_>, machine_bytes: u64) -> Memory {
     let part = |divisor: u64| machine_bytes / divisor;
     let queued = u64::try_from(values.number("queued.max.request.bytes")).ok().filter(|n| *n > 0);
     let request = queued.unwrap_or(part(16).min(1024 * MIB));
-    let fetch = part(8).min(128 * MIB);
-    let decompressed = part(32).clamp(fetch, 2048 * MIB);
+    let decompressed = part(32).clamp(part(8).min(128 * MIB), 2048 * MIB);
+
+    // These buffers bridge a short time, so they follow the throughput that the cores can reach. More unflushed records
+    // than the default size of the journal would be of no use.
+    let cores = cores as u64;
+    let unflushed = (cores * 32 * MIB).clamp(256 * MIB, 1024 * MIB).min(part(8));
+    let fetch = (cores * 16 * MIB).clamp(128 * MIB, 1024 * MIB).min(part(8));
 
     Memory {
         request_bytes: size(limit(values, "memory.request.bytes", request)),
-        unflushed_bytes: size(limit(values, UNFLUSHED, part(8).min(256 * MIB))),
+        unflushed_bytes: size(limit(values, UNFLUSHED, unflushed)),
         decompressed_bytes: size(limit(values, "memory.decompressed.bytes", decompressed)),
         cached_bytes: memory_at_most(values, "memory.cached.bytes", part(16)),
         decompressed_batch_max_bytes: memory_at_most(

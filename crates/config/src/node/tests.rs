@@ -230,6 +230,23 @@ fn memory_defaults_have_a_maximum() {
 }
 
 #[test]
+fn buffers_and_threads_follow_the_cores() {
+    let sized = |file: &str, cores: usize, memory_gib: u64| {
+        let mut sources = sources(file, &[], &[]);
+        sources.machine = Machine { cores, memory_bytes: memory_gib << 30, ..Machine::default() };
+        let NodeConfig { memory, concurrency, .. } = parse(&sources).unwrap();
+        let threads = [concurrency.flushers, concurrency.direct_writers, concurrency.segment_reads];
+        (memory.unflushed_bytes >> 20, memory.fetch_bytes >> 20, threads)
+    };
+    assert_eq!(sized("", 1, 64), (256, 128, [1, 4, 16]));
+    assert_eq!(sized("", 8, 64), (256, 128, [2, 4, 16]));
+    assert_eq!(sized("", 16, 64), (512, 256, [4, 8, 32]));
+    assert_eq!(sized("", 192, 512), (1024, 1024, [8, 16, 128]));
+    assert_eq!(sized("", 64, 1), (128, 128, [8, 16, 128]), "a small container on a large host");
+    assert_eq!(sized("worker.threads=2", 64, 256), sized("", 2, 256));
+}
+
+#[test]
 fn the_defaults_fit_a_small_container() {
     let sized = |file: &str, memory_mib: u64, disk_mib: u64| {
         let mut sources = sources(file, &[], &[]);

@@ -7,7 +7,7 @@ use std::path::PathBuf;
 use std::sync::Arc;
 use std::time::Duration;
 
-use chronik_config::{Authorizer, BootstrapUser, Cluster, NodeAuthentication, Sasl};
+use chronik_config::{Authorizer, BootstrapUser, Cluster, Concurrency, NodeAuthentication, Sasl};
 use chronik_config_keys::ConfigMap;
 use chronik_coordinator::group::GroupCoordinatorConfig;
 use chronik_coordinator::transaction::TransactionCoordinatorConfig;
@@ -93,6 +93,8 @@ pub struct Options {
     pub key_map_bytes_max: usize,
     /// Memory for the records of Fetch responses that are read from segments.
     pub fetch_bytes_max: usize,
+    /// The numbers of threads that read and write segments.
+    pub concurrency: Concurrency,
     /// Maximum number of open segment and index files.
     pub open_files_max: usize,
     /// Maximum size of batches in memory that are not flushed to segments yet.

@@ -218,7 +218,8 @@ impl Machine {
     pub fn config(&self) -> NodeConfig {
         let text = self.settings.borrow().1.clone();
         let file = ConfigFile { path: "server.properties".into(), text };
-        let sources = Sources { file: Some(file), ..Sources::default() };
+        let mut sources = Sources { file: Some(file), ..Sources::default() };
+        sources.machine.cores = self.sizes.cores;
         let mut config = match chronik_config::parse(&sources) {
             Ok(config) => config,
             Err(errors) => panic!("invalid configuration of the simulator: {errors:?}"),

@@ -532,6 +532,8 @@ pub struct Sizes {
     pub snapshot_every: u64,
     /// `memory.table.bytes`. With little, a round ends before it has read all records.
     pub table_bytes: usize,
+    /// The cores of each node, which decide how many direct writes and reads run at once.
+    pub cores: usize,
 }
 
 fn sizes(rng: &Rng) -> Sizes {
@@ -544,6 +546,7 @@ fn sizes(rng: &Rng) -> Sizes {
         cached_bytes: between(rng, 0, 1_000_000) as usize,
         snapshot_every: between(&rng.fork("snapshots"), 8, 200),
         table_bytes: 1 << 26,
+        cores: if between(&rng.fork("cores"), 0, 1) == 1 { 64 } else { 2 },
     }
 }
 
