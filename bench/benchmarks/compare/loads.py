@@ -1,9 +1,12 @@
 """The loads of `bench/compare`. Records have 1,000 bytes and `acks=all`."""
 
 import sys
+import time
 from collections.abc import Callable, Sequence
+from concurrent.futures import ThreadPoolExecutor, wait
 from dataclasses import dataclass
 from functools import partial
+from itertools import pairwise
 from statistics import mean
 
 from benchmarks.clients import real_clients
@@ -18,6 +21,9 @@ READ_RECORDS = 1_000_000
 TOPICS = 400
 BURST_S = 2
 DIAGNOSIS_S = 5
+SATURATION_WARM_UP_S = 15
+SATURATION_S = SATURATION_WARM_UP_S + 25
+DISK_POLL_S = 0.05
 
 
 @dataclass(frozen=True)
@@ -113,12 +119,37 @@ def record_cost(run: Run) -> Figures:
     records = run.bench("e2e", "--rate", LOW_RATE)["records"]
 
     cpu_s = run.nodes.cpu_seconds() - cpu_before
-    switches = sum(count - switches_before.get(thread, 0) for thread, count in run.nodes.context_switches().items())
+    switches = run.nodes.switches_since(switches_before)
     return {"cpu_us_per_record": 1e6 * cpu_s / records, "switches_per_record": switches / records}
 
 
 def java(values: str, run: Run) -> Figures:
     return rates(run.java(values))
+
+
+def saturation(producers: int, run: Run) -> Figures:
+    """Producers with keys at full rate. The rate and `steady_bytes_per_byte` are those after the warm-up."""
+    run.java("await-partitions")
+    written_at = {}
+    with ThreadPoolExecutor(1) as pool:
+        load = pool.submit(run.java, "random-keys", producers)
+        while wait([load], DISK_POLL_S).not_done:
+            written_at[time.time()] = sum(run.nodes.bytes_by_disk())
+    begin, records, *counts = load.result()
+
+    # The bytes that the disks had written at the start of each second.
+    nearest = [min(written_at, key=lambda at: abs(at - begin - second)) for second in range(run.seconds + 1)]
+    written_mb = [written_at[at] / 1e6 for at in nearest]
+    course = [megabytes(count) for count in counts]
+    print("    MB in each second:", *(f"{mb:.0f}" for mb in course), file=sys.stderr)
+    print("    MB written to disks:", *(f"{end - start:.0f}" for start, end in pairwise(written_mb)), file=sys.stderr)
+
+    measured = course[SATURATION_WARM_UP_S:]
+    return {
+        "mb_per_s": mean(measured),
+        "steady_bytes_per_byte": (written_mb[-1] - written_mb[SATURATION_WARM_UP_S]) / sum(measured),
+        "records": records,
+    }
 
 
 def java_with_tls(run: Run) -> Figures:
@@ -191,6 +222,9 @@ LOADS = {
     "topics": Load(partial(operations, "topics", TOPICS), 1, rehearsal_s=1, keeps_topic=True),
     "first-records": Load(first_records, 6, 8, needs_new_nodes=True),
     "record-cost": Load(record_cost, 6, 5, needs_new_nodes=True),
+    "keys-1-12": Load(partial(saturation, 1), 12, SATURATION_S, needs_new_nodes=True),
+    "keys-8-12": Load(partial(saturation, 8), 12, SATURATION_S, needs_new_nodes=True),
+    "keys-8-100": Load(partial(saturation, 8), 100, SATURATION_S, needs_new_nodes=True),
     "kill-leader": Load(partial(kill, False), 1, keeps_topic=True),
     "kill-controller": Load(partial(kill, True), 1, keeps_topic=True),
 }

@@ -1,7 +1,7 @@
 """The measurements of `bench/compare`: which load runs on which nodes and disks, and in which order."""
 
 from collections.abc import Iterator
-from dataclasses import dataclass, field
+from dataclasses import dataclass, field, replace
 from typing import NamedTuple
 
 from benchmarks.compare.loads import LOADS
@@ -17,6 +17,7 @@ class Target:
     system: str
     setting: str
     has_buffers: bool = True
+    has_journal_volume: bool = False
 
 
 @dataclass(frozen=True)
@@ -38,9 +39,15 @@ class Step(NamedTuple):
     def __str__(self) -> str:
         return f"round {self.round + 1}, {self.setup}, {self.load}, {self.target}"
 
+    def layout(self) -> Layout:
+        return replace(SETUPS[self.setup].layout, has_journal_volume=TARGETS[self.target].has_journal_volume)
+
 
 TARGETS = {
     "chronik": Target("Chronik", "chronik", "write.caching=false"),
+    "chronik-journal": Target(
+        "Chronik with a journal volume (two disks)", "chronik", "write.caching=false", has_journal_volume=True
+    ),
     "kafka-flush": Target("Kafka, `flush.messages=1`", "kafka", "flush.messages=1", has_buffers=False),
     "chronik-caching": Target("Chronik, `write.caching=all`", "chronik", "write.caching=all"),
     "kafka": Target("Kafka", "kafka", f"flush.messages={(1 << 63) - 1}"),
@@ -49,6 +56,7 @@ TARGETS = {
 FAST = Disk()
 CLOUD = Disk(sync_delay_ms=2, mb_per_s=125)
 SMALL = Disk(sync_delay_ms=1, writes_per_s=500)
+SATURATED = Disk(sync_delay_ms=2, mb_per_s=60)
 # Two cores can saturate two of these.
 NARROW = Disk(sync_delay_ms=1, mb_per_s=40)
 NEW_CLUSTER = Layout(nodes=3, has_warm_up=False)
@@ -56,6 +64,12 @@ COMMON = ("latency", "end-to-end", "java-1", "java-24", "librdkafka-6", "librdka
 SETUPS = {
     "fast": Setup(FAST, (*COMMON, "large", "readers", "readers-tls", "tls", "topics")),
     "cloud": Setup(CLOUD, (*COMMON, "java-json"), tuple(TARGETS)),
+    "saturated": Setup(
+        SATURATED,
+        ("keys-1-12", "keys-8-12", "keys-8-100"),
+        ("chronik", "chronik-journal", "kafka"),
+        Layout(has_warm_up=False),
+    ),
     "small": Setup(SMALL, ("java-keyed",)),
     "new-fast": Setup(FAST, ("first-records", "record-cost"), ("chronik",), NEW_CLUSTER),
     "new-cloud": Setup(CLOUD, ("first-records", "record-cost"), ("chronik",), NEW_CLUSTER),
@@ -82,6 +96,6 @@ def sessions(chosen: list[Step]) -> list[list[Step]]:
     """Groups the steps that share their nodes. The limits of a disk can change, so one warm-up serves several setups."""
     groups: dict[object, list[Step]] = {}
     for step in chosen:
-        shared = (step.round, SETUPS[step.setup].layout, TARGETS[step.target].system)
+        shared = (step.round, step.layout(), TARGETS[step.target].system)
         groups.setdefault(step if LOADS[step.load].needs_new_nodes else shared, []).append(step)
     return list(groups.values())

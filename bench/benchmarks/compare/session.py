@@ -46,7 +46,7 @@ def run(steps: list[Step]) -> Iterator[Figures]:
     setup = SETUPS[steps[0].setup]
     system = TARGETS[steps[0].target].system
     # Only measurements need the limits of the disk, unless the start of the nodes is a part of the measurement.
-    with started(system, setup.layout, FAST if setup.layout.has_warm_up else setup.disk) as nodes:
+    with started(system, steps[0].layout(), FAST if setup.layout.has_warm_up else setup.disk) as nodes:
         at_start = {"ready_s": nodes.ready_s, "idle_mb": nodes.memory_mb()}
         if setup.layout.has_warm_up:
             warm_up(nodes)
@@ -108,6 +108,7 @@ def measure(nodes: LimitedCluster, step: Step) -> Figures:
     seconds = 2 * load.seconds if must_fill else load.seconds
 
     written_before = nodes.written()
+    bytes_before = nodes.bytes_by_disk()
     cpu_before = nodes.cpu_seconds()
     nodes.use(disk)
     figures = load.run(Run(nodes, step.load, seconds))
@@ -131,5 +132,6 @@ def measure(nodes: LimitedCluster, step: Step) -> Figures:
     if disk.mb_per_s:
         # A client that is only a little faster than the disk needs minutes to fill the buffers, and the level of full buffers varies.
         figures["acknowledged_mb_per_s"] = figures["mb_per_s"]
-        figures["mb_per_s"] = min(figures["mb_per_s"], disk.mb_per_s / figures["bytes_per_byte"])
+        busiest = max(now - earlier for now, earlier in zip(nodes.bytes_by_disk(), bytes_before, strict=True))
+        figures["mb_per_s"] = min(figures["mb_per_s"], disk.mb_per_s * gigabytes * 1e9 / busiest)
     return figures

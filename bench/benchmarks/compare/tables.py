@@ -65,6 +65,14 @@ ROWS = {
         BURST,
         Row("burst of 2 s: librdkafka, 6 partitions, MB/s", "librdkafka-6", "burst_mb_per_s"),
     ],
+    "saturated": [
+        Row("1 producer, 12 partitions, MB/s", "keys-1-12", "acknowledged_mb_per_s"),
+        Row("1 producer, 12 partitions, bytes written per byte", "keys-1-12", "steady_bytes_per_byte"),
+        Row("8 producers, 12 partitions, MB/s", "keys-8-12", "acknowledged_mb_per_s"),
+        Row("8 producers, 12 partitions, bytes written per byte", "keys-8-12", "steady_bytes_per_byte"),
+        Row("8 producers, 100 partitions, MB/s", "keys-8-100", "acknowledged_mb_per_s"),
+        Row("8 producers, 100 partitions, bytes written per byte", "keys-8-100", "steady_bytes_per_byte"),
+    ],
     "small": [
         Row("Java, 3,000 records/s with keys, 600 partitions, p50, ms", "java-keyed", "p50_ms"),
         KEYED,
@@ -94,6 +102,8 @@ NEW_NODES = [
 ]
 SEPARATE_TABLES = {
     "readers": SeparateTable(["fast"], READERS),
+    "cloud": SeparateTable(["cloud"], ROWS["cloud"]),
+    "saturated": SeparateTable(["saturated"], ROWS["saturated"]),
     "replicated": SeparateTable(["replicated"], ROWS["replicated"]),
     "small": SeparateTable(["small"], ROWS["small"]),
     "new-nodes": SeparateTable(["new-fast", "new-cloud"], NEW_NODES),

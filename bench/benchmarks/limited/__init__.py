@@ -1,1 +1,1 @@
-"""Nodes with limited disks and memory, for `bench/compare`, `bench/shared` and `bench/syncs`."""
+"""Nodes with limited disks and memory, for `bench/compare` and the other commands that need `mkfs.xfs`."""

@@ -26,6 +26,9 @@ class Layout:
     has_warm_up: bool = True
     dirty_bytes: int = memory_limit.DIRTY_BYTES
     has_small_jvm: bool = False
+    memory_bytes: int = memory_limit.NODE_BYTES
+    # A single node has `journal.dir` on one further disk.
+    has_journal_volume: bool = False
 
 
 class LimitedCluster(LoadedCluster):
@@ -45,13 +48,16 @@ class LimitedCluster(LoadedCluster):
             {"log.segment.delete.delay.ms": "100", "log.initial.task.delay.ms": "1000"} if system == "kafka" else {}
         )
         if layout.disks > layout.nodes:
-            settings["log.dirs"] = ",".join(str(volume.directory / "data") for volume in volumes)
+            settings["log.dirs"] = ",".join(str(volume.directory / "data") for volume in volumes[: layout.disks])
+        if layout.has_journal_volume:
+            assert layout.nodes == 1
+            settings["journal.dir"] = str(volumes[-1].directory / "journal")
         super().__init__(system, layout.nodes, settings | overrides)
 
     def new_node(self, number: int, **options: Any) -> Node:
         volume = self.volume_of(number)
         node: Node = super().new_node(number, folder=volume.directory / f"node{number}", **options)
-        node.prefix = memory_limit.new_group(self.stack)
+        node.prefix = memory_limit.new_group(self.stack, self.layout.memory_bytes)
         node.env = {"LD_PRELOAD": str(volume.library), "SYNC_DELAY_FILE": str(volume.delay_file)}
         if self.system == "kafka" and self.layout.has_small_jvm:
             node.env |= SMALL_JVM
@@ -63,7 +69,7 @@ class LimitedCluster(LoadedCluster):
         return node
 
     def volume_of(self, number: int) -> Mounted:
-        return self.volumes[(number - 1) % len(self.volumes)]
+        return self.volumes[(number - 1) % self.layout.disks]
 
     def scratch(self) -> Path:
         return Path(self.stack.enter_context(tempfile.TemporaryDirectory(prefix="chronik-bench-")))
@@ -115,6 +121,10 @@ class LimitedCluster(LoadedCluster):
         """The write operations and the bytes of all disks."""
         return [sum(counts) for counts in zip(*(volume.written() for volume in self.volumes), strict=True)]
 
+    def bytes_by_disk(self) -> list[int]:
+        """The written bytes of each disk."""
+        return [volume.written()[1] for volume in self.volumes]
+
     def context_switches(self) -> dict[Path, int]:
         """The voluntary and involuntary switches of each thread of all nodes."""
         switches = {}
@@ -126,6 +136,10 @@ class LimitedCluster(LoadedCluster):
                     continue
                 switches[thread] = sum(int(line.split()[1]) for line in lines if "ctxt_switches" in line)
         return switches
+
+    def switches_since(self, before: dict[Path, int]) -> int:
+        """`before` is a result of `context_switches`. Threads that have ended meanwhile do not count."""
+        return sum(count - before.get(thread, 0) for thread, count in self.context_switches().items())
 
     def is_in_sync(self) -> bool:
         return not self.json("partition", "list", "--under-replicated")
@@ -160,7 +174,7 @@ def started(
     system: str, layout: Layout, disk: Disk, overrides: dict[str, str] | None = None
 ) -> Iterator[LimitedCluster]:
     with ExitStack() as stack:
-        volumes = [stack.enter_context(mounted()) for _ in range(layout.disks)]
+        volumes = [stack.enter_context(mounted()) for _ in range(layout.disks + layout.has_journal_volume)]
         for volume in volumes:
             memory_limit.limit_dirty_pages(stack, volume, layout.dirty_bytes)
 

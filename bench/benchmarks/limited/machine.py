@@ -55,11 +55,13 @@ def conditions(librdkafka: str) -> Conditions:
     }
 
 
-def describe(of: Conditions, systems: Collection[str]) -> str:
+def describe(of: Conditions, systems: Collection[str], client: str = "") -> str:
+    """`client` takes the place of the version of librdkafka."""
     build = "`cargo build --release`" if of["is_built"] else "from `CHRONIK_BIN`"
     versions = {
         "chronik": f"Chronik {of['chronik']} ({build})",
         "kafka": f"Apache Kafka {of['kafka']} on Java {of['java']}",
     }
     measured = ", ".join(text for system, text in versions.items() if system in systems)
-    return f"{of['cpu']}, {of['cores']} cores, {of['memory_gb']} GB; {of['date']}. {measured}, librdkafka {of['librdkafka']}."
+    client = client or f"librdkafka {of['librdkafka']}"
+    return f"{of['cpu']}, {of['cores']} cores, {of['memory_gb']} GB; {of['date']}. {measured}, {client}."

@@ -15,13 +15,13 @@ DIRTY_BYTES = 400_000_000
 DIRTY_EXPIRE_CENTISECONDS = 3000
 
 
-def new_group(stack: ExitStack) -> list[str]:
+def new_group(stack: ExitStack, limit_bytes: int) -> list[str]:
     """Creates the control group of a node. Returns the prefix of a command that runs in this group."""
     # Below the group of this process, whose limits therefore still apply.
     own = next(line for line in Path("/proc/self/cgroup").read_text().splitlines() if ":memory:" in line)
     group = Path(tempfile.mkdtemp(prefix="chronik-node-", dir=GROUPS / own.partition(":/")[2]))
     stack.callback(group.rmdir)
-    (group / "memory.limit_in_bytes").write_text(str(NODE_BYTES))
+    (group / "memory.limit_in_bytes").write_text(str(limit_bytes))
 
     # Both systems read their limit at the start, so they must begin in the group.
     return ["sh", "-c", 'echo $$ > "$0" && exec "$@"', str(group / "cgroup.procs")]

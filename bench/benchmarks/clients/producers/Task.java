@@ -41,6 +41,7 @@ public record Task(String topic, int seconds, int amount, Map<String, Object> se
             case "random" -> Writes.atFullRate(this, Values.random());
             case "json" -> Writes.atFullRate(this, Values.json());
             case "letters" -> Writes.atFullRate(this, Values.letters());
+            case "random-keys" -> Writes.withKeysAtFullRate(this);
             case "fill" -> Writes.fill(this);
             case "keyed" -> Writes.keyed(this);
             case "end-to-end" -> Writes.endToEnd(this);

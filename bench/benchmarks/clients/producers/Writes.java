@@ -1,15 +1,19 @@
+import java.nio.ByteBuffer;
 import java.time.Duration;
+import java.util.ArrayList;
 import java.util.UUID;
 import java.util.concurrent.CompletableFuture;
+import java.util.concurrent.ThreadLocalRandom;
 import java.util.concurrent.atomic.AtomicLong;
 import java.util.concurrent.locks.LockSupport;
 import java.util.function.Supplier;
+import java.util.stream.DoubleStream;
 import org.apache.kafka.clients.producer.Callback;
 import org.apache.kafka.clients.producer.KafkaProducer;
 import org.apache.kafka.clients.producer.ProducerRecord;
 import org.apache.kafka.clients.producer.RecordMetadata;
 
-/** The tasks of one producer. */
+/** The tasks of producers. */
 final class Writes {
     static final class Acknowledgements implements Callback {
         final AtomicLong count = new AtomicLong();
@@ -56,20 +60,49 @@ final class Writes {
             while (System.nanoTime() < begin + task.seconds() * Task.SECOND) producer.send(new ProducerRecord<>(task.topic(), values.get()), acknowledged);
         });
 
-        var numbers = new double[1 + task.seconds()];
+        var rates = countEachSecond(task, begin, acknowledged);
+        sender.get();
+        // A slow broker would need many seconds for the rest of the buffer.
+        producer.close(Duration.ZERO);
+        return DoubleStream.concat(DoubleStream.of(acknowledged.count.get()), rates).toArray();
+    }
+
+    /** Runs `amount` producers with random keys. Returns the Unix time of their start, and then the numbers of `atFullRate`. */
+    static double[] withKeysAtFullRate(Task task) throws Exception {
+        var producers = new ArrayList<KafkaProducer<byte[], byte[]>>();
+        while (producers.size() < task.amount()) producers.add(connected(task));
+
+        var acknowledged = new Acknowledgements();
+        double unixTime = System.currentTimeMillis() / 1e3;
+        long begin = System.nanoTime();
+        var senders = producers.stream().map(producer -> new Thread(() -> {
+            var values = Values.random();
+            var key = ByteBuffer.allocate(Long.BYTES);
+            while (System.nanoTime() < begin + task.seconds() * Task.SECOND) {
+                key.putLong(0, ThreadLocalRandom.current().nextLong());
+                producer.send(new ProducerRecord<>(task.topic(), key.array(), values.get()), acknowledged);
+            }
+            // Records in flight would otherwise be written, but not counted.
+            producer.close();
+        })).toList();
+        senders.forEach(Thread::start);
+
+        var rates = countEachSecond(task, begin, acknowledged);
+        for (var sender : senders) sender.join();
+        return DoubleStream.concat(DoubleStream.of(unixTime, acknowledged.checkedCount()), rates).toArray();
+    }
+
+    /** Waits for the time of the task, and returns the acknowledged records of each second. */
+    static DoubleStream countEachSecond(Task task, long begin, Acknowledgements acknowledged) throws Exception {
+        var rates = DoubleStream.builder();
         long before = 0;
         for (int second = 1; second <= task.seconds(); second++) {
             Thread.sleep(Math.max(0, (begin + second * Task.SECOND - System.nanoTime()) / 1_000_000));
             long count = acknowledged.checkedCount();
-            numbers[second] = count - before;
+            rates.add(count - before);
             before = count;
         }
-
-        sender.get();
-        // A slow broker would need many seconds for the rest of the buffer.
-        producer.close(Duration.ZERO);
-        numbers[0] = acknowledged.count.get();
-        return numbers;
+        return rates.build();
     }
 
     /** Writes `amount` records, and returns their number. */
