@@ -1,5 +1,6 @@
-"""The programs `chronik` and `chronik-bench`: their paths, their build, and the output of the second."""
+"""The programs `chronik` and `chronik-bench`: their paths, their build, the settings of the first, and the output of the second."""
 
+import argparse
 import os
 import pathlib
 import re
@@ -23,6 +24,14 @@ def build(with_bench: bool = True) -> None:
     if with_bench:
         targets += ["--bin", "chronik-bench", "-p", "chronik-bench"]
     subprocess.run(["cargo", "build", "--quiet", "--release", *targets], cwd=REPOSITORY, check=True)
+
+
+def parse_settings(parser: argparse.ArgumentParser, arguments: list[str]) -> dict[str, str]:
+    """The values of the option `--set`."""
+    for argument in arguments:
+        if "=" not in argument:
+            parser.error(f"--set needs KEY=VALUE, not {argument}")
+    return dict(argument.split("=", 1) for argument in arguments)
 
 
 def bench(*arguments: object) -> str:
