@@ -24,6 +24,7 @@ LEAD_S = 3
 MEASURED_S = 6
 # The disks are in memory, and three nodes must each write more than their limit.
 SMALL_MEMORY_BYTES = 1 << 30
+HOT_FUNCTIONS = 5
 JOURNALED_SHARE_MIN = 0.9
 UNWOUND_SHARE_MIN = 0.9
 # The outermost functions of a thread of Rust.
@@ -71,6 +72,7 @@ class Result(NamedTuple):
 
 
 JOURNAL_THREADS = (parts.JOURNAL, parts.JOURNAL_WRITES, parts.JOURNAL_FILES)
+STREAM_TASKS = (parts.STREAM_SENDS, parts.STREAM_READS, parts.STREAM_APPENDS)
 CASES = {
     "volume": Case("random", (*JOURNAL_THREADS, parts.FLUSH, parts.ALL_THREADS), summary="one volume"),
     "json": Case("JSON", JOURNAL_THREADS, layout=SMALL_NODE, values="json"),
@@ -82,9 +84,13 @@ CASES = {
         values="json",
         disk=CLOUD,
     ),
-    "stream": Case("three nodes", (parts.STREAM,), layout=CLUSTER),
+    "stream": Case("three nodes", STREAM_TASKS, summary="one stream", layout=CLUSTER),
     "stream-secret": Case(
-        "three nodes, `cluster.secret`", (parts.STREAM,), layout=CLUSTER, settings={"cluster.secret": "benchmark" * 4}
+        "three nodes, `cluster.secret`",
+        STREAM_TASKS,
+        summary="one stream",
+        layout=CLUSTER,
+        settings={"cluster.secret": "benchmark" * 4},
     ),
 }
 
@@ -110,6 +116,7 @@ def measure(case: Case, settings: dict[str, str]) -> Result:
 
     counted = after.since(before)
     print_course(samples, counted, cpu_s)
+    print_hot_functions(case, samples)
     check(case, samples, counted)
     batch_bytes = counted.produced_bytes * case.layout.nodes / counted.journal_records
     return Result(costs(case, samples, counted), batch_bytes, after.journal_compression_saved_bytes)
@@ -134,6 +141,14 @@ def print_course(samples: list[profiler.Sample], counted: Counters, cpu_s: float
     print(f"    CPU s: {cpu_s:.2f} in /proc, {sampled_s:.2f} in samples:", ", ".join(times), file=sys.stderr)
 
 
+def print_hot_functions(case: Case, samples: list[profiler.Sample]) -> None:
+    for part in case.parts:
+        innermost = Counter(sample.functions[0] for sample in samples if sample.functions and part.contains(sample))
+        shares = [f"{name} {count / innermost.total():.0%}" for name, count in innermost.most_common(HOT_FUNCTIONS)]
+        if shares:
+            print(f"    {part.text}, {innermost.total()} samples:", ", ".join(shares), file=sys.stderr)
+
+
 def check(case: Case, samples: list[profiler.Sample], counted: Counters) -> None:
     """Ends the program if the figures would not describe the case."""
     journaled = counted.journal_written_bytes + counted.journal_compression_saved_bytes
@@ -153,11 +168,10 @@ def check(case: Case, samples: list[profiler.Sample], counted: Counters) -> None
 
 def costs(case: Case, samples: list[profiler.Sample], counted: Counters) -> dict[Part, float]:
     """The CPU seconds of each part for a GB that passes through it."""
-    handled_bytes = {
-        parts.FLUSH: counted.flushed_bytes,
-        # Each node follows all partitions of the other nodes.
-        parts.STREAM: counted.produced_bytes * (case.layout.nodes - 1),
-    }
+    # Each node follows all partitions of the other nodes.
+    received_bytes = counted.produced_bytes * (case.layout.nodes - 1)
+    handled_bytes = {parts.FLUSH: counted.flushed_bytes} | dict.fromkeys(STREAM_TASKS, received_bytes)
+
     found = {}
     for part in case.parts:
         cpu_s = sum(map(part.contains, samples)) * profiler.SAMPLE_PERIOD_S
