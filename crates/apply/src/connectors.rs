@@ -42,6 +42,7 @@ impl Planner<'_> {
         if let [only] = clusters {
             named.entry(only.name()).or_default();
         }
+        let mut existing = Vec::new();
         for wanted in file.connectors.iter().flatten() {
             let connector = read(self.client.env(), file, wanted)?;
             let name = connector
@@ -55,12 +56,17 @@ impl Planner<'_> {
             }
             let plan = cluster.plan_file(connector, self.mode == Mode::Prune).await?;
             self.check_deleted_topics(&plan).await;
-            self.connector(Arc::new(plan));
+            let plan = Arc::new(plan);
+            if !plan.is_creation() {
+                existing.push(Arc::clone(&plan));
+            }
+            self.connector(plan);
         }
 
         if self.mode != Mode::Prune {
             return Ok(());
         }
+        let mut deletes_any = false;
         for cluster in clusters {
             let Some(kept) = named.get(cluster.name()) else { continue };
             for other in cluster
@@ -69,6 +75,7 @@ impl Planner<'_> {
                 .into_iter()
                 .filter(|connector| !kept.contains(&connector.name))
             {
+                deletes_any = true;
                 self.plan.warnings.push(plain(&other.effect_of_deletion()));
                 self.add(Change::new(
                     Kind::Delete,
@@ -77,7 +84,24 @@ impl Planner<'_> {
                 ));
             }
         }
+        if deletes_any {
+            self.warn_of_idle(&existing).await;
+        }
         Ok(())
+    }
+
+    /// A user can stop a failed connector that was meant to replace a deleted one. A stopped connector is no failure.
+    async fn warn_of_idle(&mut self, connectors: &[Arc<Plan>]) {
+        for plan in connectors {
+            // An unknown state fails the check before the deletions.
+            if plan.state().await.is_ok_and(|connector| connector.health == ConnectorHealth::Idle) {
+                let text = format!(
+                    "connector {} is paused or stopped, so it does not take over the work of a deleted one",
+                    plan.name()
+                );
+                self.plan.warnings.push(plain(&text));
+            }
+        }
     }
 
     /// A file often lacks the topics that Connect has created.

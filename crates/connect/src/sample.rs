@@ -15,8 +15,6 @@ const PARTITIONS_MAX: usize = 16;
 const BYTES_MAX: usize = 16 << 20;
 /// A command that asks the console waits for five seconds, of which the search of a record can take three.
 const READ_TIMEOUT: Duration = Duration::from_millis(1500);
-/// If this many records in a row wait and none decodes, their producer has changed its format.
-const NEW_FORMAT_RECORDS_MIN: usize = 10;
 
 /// Records of a few partitions, each in the order of its offsets.
 pub(super) struct Sample {
@@ -116,22 +114,32 @@ impl Survey {
     /// The format of the records, if the converter is at fault and not some of the records.
     pub fn other_format(&self) -> Option<RecordFormat> {
         // Among texts, one such as 42 is also JSON.
-        let accepts_by_chance = self.refused.len() > self.accepted.len()
-            && self.accepted.iter().all(|format| *format == RecordFormat::JsonScalar);
-        let has_new_format =
-            self.waiting >= NEW_FORMAT_RECORDS_MIN && self.waiting_refused == self.waiting;
+        let accepts_only_by_chance =
+            self.accepted.iter().all(|format| *format == RecordFormat::JsonScalar);
+        let refuses_most = self.refused.len() > self.accepted.len();
 
-        (accepts_by_chance || has_new_format)
+        // If any other record decodes, a new converter would pass such records on in a wrong form, without an error.
+        (accepts_only_by_chance && refuses_most)
             .then(|| RecordFormat::common(&self.refused, self.part))
     }
 
     /// Such as `JsonConverter refuses 1 of 3 values near the position of the sink.`
     pub fn sentence(&self) -> String {
         let all = plural(self.accepted.len() + self.refused.len(), self.part.name());
-        format!(
+        let sentence = format!(
             "{} refuses {} of {all} near the position of the sink.",
             self.converter.class,
             self.refused.len()
+        );
+
+        let refuses_all_new = self.waiting > 1 && self.waiting_refused == self.waiting;
+        if !refuses_all_new || self.other_format().is_some() {
+            return sentence;
+        }
+        format!(
+            "{sentence} These include all {} that wait. If their producer has changed its format for good, change {}.converter instead.",
+            self.waiting,
+            self.part.name()
         )
     }
 }

@@ -269,8 +269,13 @@ async fn cached_appends_during_flushes_are_stored_once() {
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn several_flushers_write_each_log_once() {
     let root = root("flushers");
-    let options =
-        || Options { unflushed_bytes_max: 16 << 20, flush_small_bytes: 0, ..options(&root) };
+    let options = || {
+        // The records take a little more than half of this memory.
+        let mut options =
+            Options { unflushed_bytes_max: 13 << 20, flush_small_bytes: 0, ..options(&root) };
+        options.journal.max_bytes = 64 << 20;
+        options
+    };
     let config = Arc::new(LogConfig { segment_bytes: 50_000, ..LogConfig::default() });
     let (storage, completions, _) = Volume::open(Env::real(), options()).unwrap();
     let completions = tokio::spawn(completions.run());

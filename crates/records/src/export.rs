@@ -110,6 +110,25 @@ pub(crate) fn is_header(cells: &[String]) -> bool {
     own.take(FIRST_COLUMNS.len()).eq(FIRST_COLUMNS.map(Some))
 }
 
+/// Refuses a key from the JSON of a row, if it is the text that an export has in place of binary bytes.
+///
+/// # Errors
+/// The cause and the remedy.
+pub fn check_key(row: &[u8], key: &[u8]) -> Result<(), String> {
+    if !key.starts_with(b"base64:") {
+        return Ok(());
+    }
+    let is_key_column = |(name, field): &(String, Json)| {
+        name.strip_prefix(OWN_PREFIX) == Some("key")
+            && matches!(&field.value, Value::String(text) if text.as_bytes() == key)
+    };
+    if !fields_of(row).unwrap_or_default().iter().any(is_key_column) {
+        return Ok(());
+    }
+    Err("the exported key is binary; export and load the records with `--key-format hex`"
+        .to_owned())
+}
+
 /// Whether a column has no field of the values.
 pub(crate) fn is_own_column(name: &str) -> bool {
     name.starts_with(OWN_PREFIX)
@@ -133,6 +152,8 @@ fn json_cell(field: &Json) -> String {
     match &field.value {
         Value::Null => String::new(),
         Value::Number(digits) => digits.clone(),
+        // As PostgreSQL does, so that a load can tell it from null.
+        Value::String(text) if text.is_empty() => "\"\"".to_owned(),
         Value::String(text) => text_cell(text),
         Value::Bool(_) | Value::Array(_) | Value::Object(_) => text_cell(&field.to_string()),
     }

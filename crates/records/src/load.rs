@@ -89,7 +89,8 @@ pub struct Entry {
     pub line: u64,
     /// Its bytes.
     pub bytes: Vec<u8>,
-    /// The JSON of a row together with its skipped columns, if it has any. Such a column often has the key.
+    /// The JSON of a row from which keys are taken, if it differs: it has the skipped columns, and times and bytes as
+    /// they are written.
     pub whole_row: Option<Vec<u8>>,
 }
 

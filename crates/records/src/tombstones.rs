@@ -3,6 +3,7 @@
 //! Compaction compares the bytes of keys within one partition. The text does not say which version of a schema a stored key has,
 //! and each version gives other bytes, and so another partition. For such keys, the whole topic is searched.
 
+mod key_forms;
 mod search;
 
 use bytes::Bytes;
@@ -12,12 +13,10 @@ use chronik_admin::{
     units::plural,
 };
 use chronik_client::{Client, ConsumedRecord, PartitionName, Record};
-use chronik_registry_client::{Decoder, Part};
+use chronik_registry_client::{Decoder, Encoder, Part, Version};
 
-use self::search::Search;
+use self::{key_forms::KeyForms, search::Search};
 use crate::{
-    envelope,
-    formats::{self, Format},
     keys::KeyQuery,
     placement::{self, Detection, KeyHash},
     sample::Sample,
@@ -27,7 +26,7 @@ use crate::{
 };
 
 const EXACT_KEY_HELP: &str = "To write a tombstone without a search, name the bytes of the key: \
-    `--key-schema ID`, or `--key-format` with a format such as string or long.";
+    `--key-schema ID` if the keys have a schema, and otherwise `--key-format` with a format such as string or long.";
 
 /// What the user has said about the bytes of the keys.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -95,8 +94,9 @@ pub struct Tombstones<'d> {
     method: Method,
     detection: Detection,
     target: Target,
-    /// The format that some sampled keys probably have.
-    likely_format: Option<Format>,
+    sampled: KeyForms,
+    /// The latest schema of the keys with its ID, if the user has named none.
+    latest: Option<(Encoder, i32)>,
     /// The warnings for the first result.
     warnings: Vec<String>,
 }
@@ -132,30 +132,25 @@ impl<'d> Tombstones<'d> {
             method: Method::Hash,
             target: Target::new(client.env(), partitions.all().to_vec(), detection.hash()),
             detection,
-            likely_format: None,
+            sampled: KeyForms::default(),
+            latest: None,
             warnings: Vec::new(),
         };
         tombstones.method = tombstones.choose_method().await?;
+        if tombstones.method == Method::SearchOnly && rules.encoding == KeyEncoding::Unnamed {
+            tombstones.latest = tombstones.latest_schema().await;
+        }
         Ok(tombstones)
     }
 
     async fn choose_method(&mut self) -> Result<Method, Explanation> {
-        let mut has_encoded_keys = false;
-        let mut likely_format = None;
-        let visit = |ConsumedRecord { record, .. }: &ConsumedRecord| {
-            let Some(key) = &record.key else { return };
-            let has_schema = schema_use::has_schema_id(Part::Key, record);
-            has_encoded_keys |=
-                has_schema || !formats::is_text(key) || envelope::payload(key).is_some();
-            likely_format = likely_format.or(Format::guess(key).filter(|_| !has_schema));
-        };
+        let visit = |consumed: &ConsumedRecord| self.sampled.add(&consumed.record);
         let sample = Sample::BOTH_ENDS.read(&self.client, &self.searched, visit).await;
-        self.likely_format = likely_format;
 
         // The sample can miss the keys that have a schema.
         let needs_stored_bytes = match self.rules.encoding {
             KeyEncoding::Unnamed => {
-                has_encoded_keys
+                self.sampled.are_mostly_encoded()
                     || schema_use::has_subject(&self.topic, Part::Key, self.decoder).await
             }
             KeyEncoding::LatestSchema => true,
@@ -170,6 +165,9 @@ impl<'d> Tombstones<'d> {
             _ if needs_stored_bytes => Ok(Method::SearchOnly),
             // A sample that has failed shows nothing about the keys.
             Lookup::Unavailable(_) if self.rules.encoding == KeyEncoding::Unnamed => {
+                Ok(Method::SearchFirst)
+            }
+            _ if self.rules.encoding == KeyEncoding::Unnamed && self.sampled.has_encoded() => {
                 Ok(Method::SearchFirst)
             }
             _ if is_hash_unknown || self.rules.encoding == KeyEncoding::CertainSchema => {
@@ -203,6 +201,14 @@ impl<'d> Tombstones<'d> {
                 .push(format!("could not check whether the keys of {topic} are text: {cause}."));
         }
         Ok(Method::Hash)
+    }
+
+    /// `None` for keys without a schema. If the registry fails, the search reports that at the first key that needs it.
+    async fn latest_schema(&self) -> Option<(Encoder, i32)> {
+        let registry = self.decoder?.registry();
+        let body = registry.version(&Part::Key.subject(&self.topic), Version::Latest).await.ok()?;
+        let encoder = Encoder::new(registry.load(&body).await.ok()?, None).ok()?;
+        Some((encoder, body.id?))
     }
 
     async fn has_one_version(&self) -> bool {
@@ -240,6 +246,7 @@ impl<'d> Tombstones<'d> {
         let mut placed =
             Placed { warnings: std::mem::take(&mut self.warnings), ..Placed::default() };
         let mut unfound = 0;
+        let mut has_unlike_key = false;
         for (deletion, stored) in deletions.into_iter().zip(search.into_found()) {
             if !stored.is_empty() {
                 // A key that has only tombstones is deleted already.
@@ -250,6 +257,7 @@ impl<'d> Tombstones<'d> {
             } else {
                 let partition = self.target.partition(&deletion.record, self.rules.partition);
                 let partition = partition.map_err(missing_partition)?;
+                has_unlike_key |= self.sampled.lacks_form_of(&deletion.record);
                 placed.records.push((partition.clone(), deletion.record));
                 unfound += 1;
             }
@@ -258,6 +266,12 @@ impl<'d> Tombstones<'d> {
         if unfound > 0 {
             placed.warnings.extend(self.warning_for_unfound(unfound));
         }
+        if has_unlike_key && self.rules.encoding == KeyEncoding::Format && !self.searches() {
+            placed.warnings.push(format!(
+                "the sampled keys of {} have another format or a schema, so this tombstone may delete nothing.",
+                self.topic
+            ));
+        }
         Ok(placed)
     }
 
@@ -265,6 +279,12 @@ impl<'d> Tombstones<'d> {
         let mut queries = Vec::from_iter(deletion.record.key.clone().map(KeyQuery::exact));
         if self.rules.encoding != KeyEncoding::Format {
             queries.push(KeyQuery::typed(deletion.text.clone()));
+        }
+
+        // The encoding has added the defaults of the fields that the text lacks, so the stored key has another JSON.
+        if let (Some((encoder, id)), Ok(text)) = (&self.latest, str::from_utf8(&deletion.text)) {
+            queries
+                .extend(encoder.encode(*id, text).ok().map(|bytes| KeyQuery::exact(bytes.into())));
         }
         queries
     }
@@ -316,7 +336,7 @@ impl<'d> Tombstones<'d> {
             self.topic
         );
 
-        let help = match self.likely_format {
+        let help = match self.sampled.likely_format {
             Some(format) => format!(
                 "Its keys can be numbers of a serializer. In that case, add `--key-format {format}`."
             ),

@@ -13,7 +13,7 @@ pub struct Field {
     pub is_nullable: bool,
     /// Whether a value can lack it.
     pub is_optional: bool,
-    /// Whether a reader then gets a default that the schema declares.
+    /// Whether a reader then gets a default that the schema declares, and that is not null.
     pub has_default: bool,
 }
 

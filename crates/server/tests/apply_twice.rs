@@ -83,6 +83,23 @@ fn a_connector_that_has_failed_since_an_earlier_run_replaces_no_other() {
 }
 
 #[test]
+fn a_deletion_beside_a_stopped_connector_gets_a_warning() {
+    let directory = Directory::new("apply-twice-stopped");
+    let node = Node::start(&directory.0.join("data"));
+    let sink = |name: &str| Sink {
+        name: name.to_owned(),
+        config: json!({"name": name, "connector.class": "Sink"}),
+        trace: None,
+    };
+    let worker = Worker::with_sinks(vec![sink("working"), sink("stopped")]);
+    let file = "connectors: [{name: stopped, config: {connector.class: Sink}}]";
+    fs::write(directory.0.join("f.yaml"), file).unwrap();
+
+    let command = format!("chronik apply f.yaml --prune --yes --connect {}", worker.url);
+    expect(&node, &directory, &command, 0, "connector stopped is paused or stopped");
+}
+
+#[test]
 fn a_run_waits_for_the_replicas_that_an_earlier_one_has_added() {
     let cluster = Cluster::start("apply-twice-moves", &[]);
     cluster.run("topic create old moving -p 1 -r 1");

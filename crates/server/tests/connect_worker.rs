@@ -21,6 +21,7 @@ pub struct Worker {
 
 /// A sink with one task.
 pub struct Sink {
+    /// A sink with the name `stopped` has that state.
     pub name: String,
     pub config: Value,
     /// The trace of the task, if that has failed.
@@ -90,6 +91,9 @@ fn respond(
 fn of_sinks(sinks: &[Sink], target: &str) -> Option<Value> {
     let info = |sink: &Sink| json!({"config": sink.config, "type": "sink"});
     let status = |sink: &Sink| {
+        if sink.name == "stopped" {
+            return json!({"connector": {"state": "STOPPED"}, "tasks": []});
+        }
         let state = if sink.trace.is_some() { "FAILED" } else { "RUNNING" };
         let task = json!({"id": 0, "state": state, "trace": sink.trace});
         json!({"connector": {"state": "RUNNING"}, "tasks": [task]})

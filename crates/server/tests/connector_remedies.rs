@@ -86,3 +86,15 @@ fn the_remedy_for_some_records_says_how_many_become_dead_letters() {
     assert!(output.contains("alter t errors.tolerance=all"), "{output}");
     assert!(output.contains("1 of 3 values"), "{output}");
 }
+
+#[test]
+fn stray_records_at_the_end_do_not_change_the_converter() {
+    let directory = Directory::new("connector-stray-records");
+    let node = Node::start(&directory.0.join("data"));
+    let produce = r#"chronik topic create t -p 1 && (echo '{"a":1}'; seq -f 'junk %g' 12) | chronik produce t"#;
+    expect(&node, &directory, produce, 0, "");
+
+    let output = diagnose(&node, &directory, "t", NOT_JSON);
+    assert!(!output.contains("value.converter="), "{output}");
+    assert!(output.contains("all 12 that wait"), "{output}");
+}

@@ -64,7 +64,8 @@ impl Sink {
 
         let transaction = self.transactions.mark_of(record).await?;
         let shown = self.selection.decoding.shown(record, decoded);
-        Ok(Some((shown, Remarks { transaction, ..Remarks::default() })))
+        let formats = self.selection.decoding.formats_of(record);
+        Ok(Some((shown, Remarks { transaction, formats, ..Remarks::default() })))
     }
 
     /// Whether the conditions select a record.

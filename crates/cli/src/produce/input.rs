@@ -2,6 +2,7 @@
 
 use bytes::Bytes;
 use chronik_client::{Record, RecordHeader};
+use chronik_records::formats::Formats;
 use chronik_records::{copy::header, filter::Filter};
 use chronik_types::Timestamp;
 
@@ -20,7 +21,7 @@ pub(super) struct Form {
 }
 
 impl Form {
-    /// Converts a line. `whole_row` also has the skipped columns of CSV.
+    /// Converts a line. `whole_row` is the form of a row of CSV from which keys are taken.
     pub fn parse(
         &self,
         line: &[u8],
@@ -68,13 +69,14 @@ impl Form {
             value = after.get(separator.len()..).unwrap_or_default();
         }
         if let Some(filter) = &self.key_from {
-            let extracted = filter
-                .extract(whole_row.unwrap_or(line))
-                .map_err(|reason| format!("--key-from: {reason}"))?;
+            let row = whole_row.unwrap_or(line);
+            let extracted =
+                filter.extract(row).map_err(|reason| format!("--key-from: {reason}"))?;
             if extracted.is_none() && self.is_tombstone {
                 return Err("--key-from finds no key for the tombstone".to_owned());
             }
             key = extracted.map(Bytes::from);
+            chronik_records::export::check_key(row, key.as_deref().unwrap_or_default())?;
         }
         // Without another source of keys, each line is the key of a tombstone.
         if self.is_tombstone && key.is_none() && self.key.is_none() {
@@ -82,7 +84,14 @@ impl Form {
         }
         let value = (!self.is_tombstone).then(|| Bytes::copy_from_slice(value));
         let record = Record { timestamp: now, key, value, headers: Vec::new() };
-        Ok(Item { topic: None, partition: None, is_copy: false, transaction: None, record })
+        Ok(Item {
+            topic: None,
+            partition: None,
+            is_copy: false,
+            transaction: None,
+            formats: Formats::default(),
+            record,
+        })
     }
 }
 

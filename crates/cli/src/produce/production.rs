@@ -4,7 +4,8 @@ use chronik_admin::transactions::outcomes::TransactionOutcome;
 use chronik_client::{ProducerOptions, Record};
 use chronik_env::stream::RedirectedFile;
 use chronik_records::{
-    copy::original_of_empty_letter, load::Entry, tombstones::Deletion, write::Writer,
+    copy::original_of_empty_letter, formats::Formats, load::Entry, tombstones::Deletion,
+    write::Writer,
 };
 use chronik_registry_client::{Decoder, Part};
 use tokio::sync::mpsc;
@@ -179,7 +180,7 @@ impl<'a> Production<'a> {
 
         let key_text = item.record.key.clone();
         let plain_parts = self.plain_parts(&item.record);
-        let formatted = self.args.encoding.formats().encode(&mut item.record);
+        let formatted = self.formats_for(item.formats).encode(&mut item.record);
         formatted.map_err(|reason| Failure::other(plain(&at(line, &reason))))?;
         if let Some(encoding) = &mut self.encoding {
             encoding.encode(&mut item.record, line).await?;
@@ -201,6 +202,17 @@ impl<'a> Production<'a> {
         self.writer.wait_for_turn().await;
         self.writer.write(&partition, &item.record).await;
         Ok(())
+    }
+
+    /// The formats of a line apply to the parts for which the command names no encoding.
+    fn formats_for(&self, of_line: Formats) -> Formats {
+        let encoding = &self.args.encoding;
+        let format = |part: Part| {
+            let is_replaced =
+                encoding.is_named(part) || part == Part::Key && self.form.key.is_some();
+            if is_replaced { encoding.formats().of(part) } else { of_line.of(part) }
+        };
+        Formats { key: format(Part::Key), value: format(Part::Value) }
     }
 
     async fn delete(&mut self, topic: &str, deletion: Deletion) -> Result<()> {

@@ -242,6 +242,15 @@ impl Decoding {
             .apply(stored)
     }
 
+    /// The formats with which the parts of a record are shown. A part that lacks its format stays as it is.
+    pub fn formats_of(&self, stored: &ConsumedRecord) -> Formats {
+        let fitting = |part: Part| {
+            let bytes = part.of(&stored.record)?;
+            self.formats.of(part).filter(|format| format.decode(bytes).is_ok())
+        };
+        Formats { key: fitting(Part::Key), value: fitting(Part::Value) }
+    }
+
     /// The text of the key. A failure of its schema is not reported, because numbers look like schema IDs.
     pub async fn key(&mut self, consumed: &ConsumedRecord) -> Converted {
         if let Some(converted) = self.with_format(consumed, Part::Key) {

@@ -6,6 +6,7 @@ use base64::{Engine as _, engine::general_purpose::STANDARD};
 use bytes::Bytes;
 use chronik_admin::transactions::outcomes::TransactionOutcome;
 use chronik_client::ConsumedRecord;
+use chronik_records::formats::Format;
 use serde::{Serialize, Serializer, ser::SerializeMap};
 
 use super::print::Remarks;
@@ -27,6 +28,11 @@ struct Output<'a> {
     /// The outcome of its transaction, unless that is committed.
     #[serde(skip_serializing_if = "Option::is_none")]
     transaction: Option<TransactionOutcome>,
+    /// The format from which the key was converted to text.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    key_format: Option<&'static str>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    value_format: Option<&'static str>,
 }
 
 #[derive(Serialize)]
@@ -75,6 +81,8 @@ pub(crate) fn write(out: &mut Vec<u8>, consumed: &ConsumedRecord, remarks: Remar
             .collect(),
         delivery_count: remarks.delivery_count,
         transaction: remarks.transaction,
+        key_format: remarks.formats.key.map(Format::name),
+        value_format: remarks.formats.value.map(Format::name),
     };
     // Writing to memory does not fail.
     let _ = serde_json::to_writer(&mut *out, &output);

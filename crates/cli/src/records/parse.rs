@@ -9,6 +9,7 @@ use base64::{Engine as _, engine::general_purpose::STANDARD};
 use bytes::Bytes;
 use chronik_admin::transactions::outcomes::TransactionOutcome;
 use chronik_client::{Record, RecordHeader};
+use chronik_records::formats::Formats;
 use chronik_types::Timestamp;
 use serde::{
     Deserialize, Deserializer,
@@ -24,6 +25,8 @@ pub(crate) struct Item {
     pub is_copy: bool,
     /// The outcome of the transaction of its original.
     pub transaction: Option<TransactionOutcome>,
+    /// The formats from which `consume` has converted its parts to text.
+    pub formats: Formats,
     pub record: Record,
 }
 
@@ -41,6 +44,8 @@ struct Line {
     value: Option<Option<Content>>,
     headers: Option<Headers>,
     transaction: Option<TransactionOutcome>,
+    key_format: Option<String>,
+    value_format: Option<String>,
     /// kcat's name of the value.
     #[serde(default, deserialize_with = "present")]
     payload: Option<Option<Content>>,
@@ -205,12 +210,17 @@ pub(crate) fn parse(line: &[u8], now: Timestamp) -> Result<Item, String> {
         restore_bytes(&mut record)?;
     }
 
+    let format_named = |name: Option<String>| name.map(|name| name.parse()).transpose();
+    let formats =
+        Formats { key: format_named(line.key_format)?, value: format_named(line.value_format)? };
+
     let is_copy = line.offset.is_some();
     Ok(Item {
         topic: line.topic,
         partition: line.partition,
         is_copy,
         transaction: line.transaction,
+        formats,
         record,
     })
 }

@@ -4,7 +4,7 @@ use std::io::{self, Write};
 
 use chronik_admin::transactions::outcomes::TransactionOutcome;
 use chronik_client::{ConsumedRecord, Record};
-use chronik_records::export::CsvColumns;
+use chronik_records::{export::CsvColumns, formats::Formats};
 use chronik_types::Timestamp;
 
 use super::{
@@ -38,6 +38,8 @@ pub(crate) struct Remarks {
     pub delivery_count: Option<i16>,
     /// The outcome of its transaction, unless that is committed.
     pub transaction: Option<TransactionOutcome>,
+    /// The formats from which its parts were converted to text.
+    pub formats: Formats,
 }
 
 enum Form {

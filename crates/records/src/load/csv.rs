@@ -20,6 +20,7 @@ mod table;
 mod tests;
 mod time;
 mod total;
+mod watch;
 
 use chronik_registry_client::Encoder;
 
@@ -115,7 +116,7 @@ fn survey(mut table: Table<'_>, options: &CsvOptions) -> Result<Survey, LoadErro
     let mut columns = Columns::new(&table, options)?;
     let mut rows = 0;
     while let Some(row) = table.next()? {
-        columns.survey(&row);
+        columns.survey(&row)?;
         rows += 1;
     }
     Ok(Survey { columns, rows })
@@ -131,7 +132,7 @@ fn read_pipe(
     while sample.len() < SAMPLE_ROWS
         && let Some(row) = table.next()?
     {
-        columns.survey(&row);
+        columns.survey(&row)?;
         sample.push(row);
     }
     let warnings = columns.decide()?;

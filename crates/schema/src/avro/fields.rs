@@ -21,7 +21,7 @@ pub(super) fn of(types: &Types, root: Id) -> Vec<Field> {
             kind: if let [only] = *others { kind_of(types, only) } else { FieldKind::Nested },
             is_nullable: others.len() < branches.len(),
             is_optional: field.default.is_some(),
-            has_default: field.default.is_some(),
+            has_default: field.default.as_ref().is_some_and(|default| !default.is_null()),
         }
     });
     fields.collect()

@@ -33,7 +33,9 @@ pub(super) fn of(graph: &Graph, layout: &Layout) -> Vec<Field> {
             kind: kind_of(layout, &reachable(graph, ids, &["allOf", "anyOf", "oneOf"])),
             is_nullable: ids.iter().all(|id| validate::check_at(graph, *id, &null).is_ok()),
             is_optional: !required.contains(name.as_str()),
-            has_default: ids.iter().any(|id| graph.node(*id).value("default").is_some()),
+            has_default: ids
+                .iter()
+                .any(|id| graph.node(*id).value("default").is_some_and(|json| !json.is_null())),
         }
     });
     fields.collect()

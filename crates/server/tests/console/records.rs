@@ -137,6 +137,20 @@ fn a_key_is_deleted_as_on_the_command_line() {
 }
 
 #[test]
+fn the_key_of_an_open_record_is_deleted_in_each_partition() {
+    let browser = start("console-delete-enlarged");
+    let directory = Directory::new("console-delete-enlarged-files");
+    let shell = |command: &str| browser.node.shell(command, &directory.0).text;
+    shell("chronik topic create u -p 3; for p in 0 1 2; do chronik produce u -p $p -k ann v; done");
+
+    let original =
+        json!({"partition": 1, "offset": 0, "key": true, "value": false, "headers": false});
+    let deleted =
+        browser.change("POST", "/topics/u/records", &json!({"value": null, "copy_of": original}));
+    assert_eq!(deleted["records"], 3);
+}
+
+#[test]
 fn the_formats_of_serializers_apply_to_searches_and_writes() {
     let browser = start("console-formats");
     for (key, value) in [("42", "7"), ("43", "900")] {

@@ -155,3 +155,69 @@ fn plain_json_for_a_topic_with_a_schema_gets_a_warning() {
             .contains("Warning")
     );
 }
+
+#[test]
+fn a_tombstone_that_is_unlike_the_stored_keys_gets_a_warning() {
+    let shell = with_registry("unlike-keys", &[]);
+    shell.run(FILL_WITH_TWO_VERSIONS);
+    shell.expect(
+        "chronik produce t -k k1 --tombstone --key-format string",
+        0,
+        "may delete nothing",
+    );
+
+    shell.run("seq 5 | sed 's/$/:v/' | chronik produce longs -K : --key-format long");
+    shell.expect(
+        "chronik produce longs -k 1 --tombstone --key-format int",
+        0,
+        "may delete nothing",
+    );
+    let fitting = shell.expect("chronik produce longs -k 1 --tombstone --key-format long", 0, "");
+    assert!(!fitting.contains("may delete nothing"), "{fitting}");
+}
+
+#[test]
+fn a_stray_binary_key_does_not_end_the_deletion_of_text_keys() {
+    let shell = with_registry("stray-key", &[]);
+    shell.run(
+        "seq -f k%g:v 9 | chronik produce t -K : && chronik produce t -k ff00 --key-format hex v",
+    );
+    shell.expect("chronik produce t -k gone --tombstone", 0, "which is written anyway");
+}
+
+#[test]
+fn a_tombstone_finds_a_key_that_has_got_a_default() {
+    let shell = with_registry("key-default", &[]);
+    shell.run(
+        r#"set -e
+        chronik topic create t -p 6
+        for more in '' ',{"name":"tenant","type":"string","default":"a"}'; do
+            echo '{"type":"record","name":"K","fields":[{"name":"id","type":"int"}'$more']}' > k.avsc
+            chronik produce t -k '{"id":1}' --key-schema k.avsc --register v
+        done
+        chronik produce t -k '{"id":1}' --tombstone"#,
+    );
+    assert_eq!(shell.run(COUNT_LIVE_KEYS), "0 2\n");
+}
+
+#[test]
+fn numbers_keep_their_bytes_in_a_pipe_and_in_an_export() {
+    let shell = with_registry("format-copies", &[]);
+    let bytes = |topic: &str| {
+        shell.run(&format!(
+            "chronik consume {topic} --all --key-format hex --value-format hex -f '%k %s\n'"
+        ))
+    };
+    shell.run("chronik produce t -k 42 7 --key-format long --value-format long && chronik produce t -k a b");
+    shell.run("chronik consume t --all --key-format long --value-format long --json | chronik produce copy --json");
+    assert_eq!(bytes("copy"), bytes("t"));
+
+    let load = "chronik produce loaded --input csv --key-from ._kafka_key";
+    shell.expect(&format!("chronik consume t --all -f csv | {load}"), 1, "`--key-format hex`");
+    shell
+        .run(&format!("chronik consume t --all -f csv --key-format hex | {load} --key-format hex"));
+    assert_eq!(
+        shell.run("chronik consume loaded --all --key-format hex -f '%k '"),
+        "000000000000002a 61 "
+    );
+}

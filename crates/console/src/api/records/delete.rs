@@ -60,7 +60,7 @@ pub(super) async fn of_text(
 
 /// The tombstones for the key of a stored record. `tombstone` has its bytes.
 ///
-/// Other versions of its schema can store the same key with other bytes. If these cannot be searched, the record itself can still be deleted.
+/// Other partitions can have the same key, and other versions of its schema store it with other bytes. If these cannot be searched, the record itself can still be deleted.
 pub(super) async fn of_record(
     view: &View,
     intent: &mut Intent,
@@ -69,21 +69,28 @@ pub(super) async fn of_record(
     tombstone: Record,
 ) -> Vec<(PartitionName, Record)> {
     let own = (original.partition.clone(), tombstone.clone());
-    let Some(json) = json_of_key(view, original).await else { return vec![own] };
+    let (encoding, text) = match json_of_key(view, original).await {
+        Some(json) => (KeyEncoding::LatestSchema, json.into()),
+        None => (KeyEncoding::Format, tombstone.key.clone().unwrap_or_default()),
+    };
 
     // Each tombstone gets the header of its own stored key.
     let mut record = tombstone;
     record.headers.retain(|header| header.key != Part::Key.header().as_bytes());
-    let rules = Rules { encoding: KeyEncoding::LatestSchema, partition: None, hash: None };
-    let deletion = Deletion { text: json.into(), record };
+    let rules = Rules { encoding, partition: None, hash: None };
+    let found = of_text(view, intent, partitions, rules, Deletion { text, record }).await;
 
-    of_text(view, intent, partitions, rules, deletion).await.unwrap_or_else(|error| {
+    let mut tombstones = found.unwrap_or_else(|error| {
         intent.warnings.push(format!(
-            "only these bytes of the key are deleted, and it can also be stored with another version of its schema: {}.",
+            "the key is deleted only with these bytes and in this partition, and it can also be stored elsewhere: {}.",
             error.message()
         ));
-        vec![own]
-    })
+        Vec::new()
+    });
+    // Without a search, the hash of the key can give another partition than that of this record.
+    tombstones.retain(|(partition, record)| *partition != own.0 || record.key != own.1.key);
+    tombstones.insert(0, own);
+    tombstones
 }
 
 /// `None` for a key without a schema.

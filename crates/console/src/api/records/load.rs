@@ -236,10 +236,11 @@ impl Collector {
 
         let mut record = self.common.clone();
         if let Some(name) = &self.key_field {
-            record.key = Some(
-                field_of(whole_row.as_ref().unwrap_or(&bytes), name)
-                    .ok_or_else(|| invalid(format!("{name} has no value for the key")))?,
-            );
+            let row = whole_row.as_ref().unwrap_or(&bytes);
+            let key = field_of(row, name)
+                .ok_or_else(|| invalid(format!("{name} has no value for the key")))?;
+            chronik_records::export::check_key(row, &key).map_err(invalid)?;
+            record.key = Some(key);
         }
         record.value = Some(bytes.into());
         self.formats.encode(&mut record).map_err(invalid)?;

@@ -17,7 +17,7 @@ use crate::formats::parse_hex;
 
 const NULL: &str = "null";
 /// Null in the text files of PostgreSQL and MySQL.
-const DATABASE_NULL: &str = "\\N";
+pub(super) const DATABASE_NULL: &str = "\\N";
 /// Null in the files of SQL Server and R. In a column of text, they can be values.
 const NULL_WORDS: [&str; 2] = ["NULL", "NA"];
 
@@ -90,20 +90,22 @@ fn declared_boolean(cell: &str) -> Option<&'static str> {
     }
 }
 
-/// Python's and R's names of infinity, in the form of the encoders.
+/// Python's and R's names of infinity and NaN, in the form of the encoders.
 fn non_finite(cell: &str) -> Option<String> {
     match cell.to_ascii_lowercase().as_str() {
+        "nan" => Some(string("NaN")),
         "inf" => Some(string("Infinity")),
         "-inf" => Some(string("-Infinity")),
         _ => None,
     }
 }
 
-/// `{"base64":"AQI="}` of an export, or PostgreSQL's `\x0102`.
-fn bytes(cell: &str) -> Option<String> {
+/// `{"base64":"AQI="}` of an export, or PostgreSQL's `\x0102`, whose text format doubles the backslash.
+pub(super) fn bytes(cell: &str) -> Option<String> {
     if cell.starts_with(r#"{"base64":"#) {
         return compact(cell.as_bytes());
     }
-    let bytes = parse_hex(cell.strip_prefix("\\x")?)?;
+    let digits = cell.strip_prefix(r"\x").or_else(|| cell.strip_prefix(r"\\x"))?;
+    let bytes = parse_hex(digits)?;
     Some(format!(r#"{{"base64":"{}"}}"#, STANDARD.encode(bytes)))
 }

@@ -16,6 +16,7 @@ use super::{
     rows::Row,
     table::Table,
     time::{self, TimeError, TimeFormat, TimeRules},
+    watch::{self, EscapeWatch, FieldWatch},
 };
 use crate::{
     export,
@@ -34,6 +35,9 @@ pub(super) struct Columns {
     schema: Option<Encoder>,
     /// Whether the rows are records that `consume` has exported, for a schema.
     restores_export: bool,
+    escapes: EscapeWatch,
+    /// The warnings of the surveyed rows, until the types are decided.
+    warnings: Vec<String>,
 }
 
 struct Column {
@@ -50,6 +54,8 @@ struct Column {
     /// Whether a record has a value with that reading.
     is_settled: bool,
     has_warned: bool,
+    has_warned_of_thousands: bool,
+    watch: FieldWatch,
 }
 
 impl Columns {
@@ -83,6 +89,8 @@ impl Columns {
                 reading: Reading::Text,
                 is_settled: false,
                 has_warned: false,
+                has_warned_of_thousands: false,
+                watch: FieldWatch::default(),
             });
         }
 
@@ -97,22 +105,44 @@ impl Columns {
             named_mark: options.decimal_mark.or(restores_export.then_some(DecimalMark::Point)),
             schema: options.schema.clone(),
             restores_export,
+            escapes: EscapeWatch::default(),
+            warnings: Vec::new(),
         })
     }
 
     /// Takes a row before the types are decided.
-    pub fn survey(&mut self, row: &Row) {
+    pub fn survey(&mut self, row: &Row) -> Result<(), LoadError> {
+        let warnings = self.watch(row)?;
+        self.warnings.extend(warnings);
+
         for column in &mut self.all {
             if let Some(evidence) = column.evidence_after(row) {
                 column.accept(evidence, row);
             }
         }
+        Ok(())
+    }
+
+    /// Compares the cells that have a field with those of the earlier rows. Returns the warnings.
+    fn watch(&mut self, row: &Row) -> Result<Vec<String>, LoadError> {
+        let mut warnings = Vec::new();
+        // The forms of an export are known.
+        for column in self.all.iter_mut().filter(|_| !self.restores_export) {
+            let cell = column.cell(row);
+            let Some(field) = &column.field else { continue };
+            if self.delimiter == b'\t' {
+                self.escapes.check(cell, field, row.line)?;
+            }
+            column.watch.check_date(cell, field, &column.times, row.line)?;
+            warnings.extend(column.watch.default_warning(cell, field, row.line));
+        }
+        Ok(warnings)
     }
 
     /// Decides the types by the rows so far. Returns the warnings.
     pub fn decide(&mut self) -> Result<Vec<String>, LoadError> {
         let convention = self.convention();
-        let mut warnings = Vec::new();
+        let mut warnings = std::mem::take(&mut self.warnings);
         for column in &mut self.all {
             let Some(evidence) = column.evidence else { continue };
             let reading = match evidence.reading(convention) {
@@ -123,6 +153,9 @@ impl Columns {
             column.adopt(reading)?;
             column.is_settled = evidence.has_values;
             warnings.extend(column.doubt());
+            if evidence.has_unproven_thousands(convention) {
+                warnings.extend(column.thousands_warning());
+            }
         }
         Ok(warnings)
     }
@@ -130,7 +163,7 @@ impl Columns {
     /// Takes a later row of a pipe. The earlier records are written, so a column that has values keeps its type.
     /// Returns the warnings.
     pub fn follow(&mut self, row: &Row) -> Result<Vec<String>, LoadError> {
-        let mut warnings = Vec::new();
+        let mut warnings = self.watch(row)?;
         let mut changes = Vec::new();
         for (index, column) in self.all.iter().enumerate() {
             changes.extend(column.evidence_after(row).map(|evidence| (index, evidence)));
@@ -190,38 +223,47 @@ impl Columns {
         }
 
         let mut members = String::new();
-        let mut skipped_members = String::new();
+        let mut key_members = String::new();
         for column in &self.all {
-            let Some(value) = column.value(row)? else { continue };
-            let out = if column.is_skipped { &mut skipped_members } else { &mut members };
-            out.push(',');
-            write_string(out, &column.name);
-            out.push(':');
-            out.push_str(&value);
+            let Some(value) = column.value(row, self.restores_export)? else { continue };
+            if !column.is_skipped {
+                add_member(&mut members, &column.name, &value);
+            }
+            add_member(&mut key_members, &column.name, &column.key_value(row).unwrap_or(value));
         }
 
-        let object =
-            |members: &str| format!("{{{}}}", members.trim_start_matches(',')).into_bytes();
-        let bytes = object(&members);
-        let whole_row =
-            (!skipped_members.is_empty()).then(|| object(&(members + &skipped_members)));
-        Ok(Entry { line: row.line, bytes, whole_row })
+        let object = |members: &str| format!("{{{members}}}").into_bytes();
+        let whole_row = (key_members != members).then(|| object(&key_members));
+        Ok(Entry { line: row.line, bytes: object(&members), whole_row })
     }
 
     /// Refuses a row of an export whose fields do not have its record.
     fn check_exported(&self, row: &Row) -> Result<(), LoadError> {
-        let is_filled = |column: &Column| !column.cell(row).is_empty();
+        let is_filled = |column: &Column| {
+            !column.cell(row).is_empty() || row.quoted_empty.contains(&column.position)
+        };
         let has_other_value =
             self.all.iter().any(|column| column.name == export::VALUE_COLUMN && is_filled(column));
         let has_fields =
             self.all.iter().any(|column| !export::is_own_column(&column.name) && is_filled(column));
+
+        let is_doubtful = |column: &&Column| {
+            !is_filled(column) && column.field.as_ref().is_some_and(watch::hides_null)
+        };
 
         let cause = match (has_other_value, has_fields) {
             (true, _) => {
                 format!("the value is in the column {}, and not in fields", export::VALUE_COLUMN)
             }
             (false, false) => "no field has a value, so the row can be a tombstone".to_owned(),
-            (false, true) => return Ok(()),
+            (false, true) => match self.all.iter().find(is_doubtful) {
+                // A record of an earlier version of the schema lacks the field.
+                Some(column) => format!(
+                    "the empty cell in the column {} can be null or the default of its field",
+                    column.name
+                ),
+                None => return Ok(()),
+            },
         };
         Err(LoadError::at(row.line, cause).help(EXACT_COPY_HELP))
     }
@@ -328,6 +370,21 @@ impl Column {
         })
     }
 
+    /// The warning for `80,443` if only other columns say what it is; only once.
+    fn thousands_warning(&mut self) -> Option<String> {
+        let (line, cell) = self.ambiguous.as_ref().filter(|_| !self.is_skipped)?;
+        // A pipe must still warn if a later cell of the column is text.
+        if std::mem::replace(&mut self.has_warned_of_thousands, true) {
+            return None;
+        }
+        Some(format!(
+            "line {line}: the comma of {cell} in the column {} separates thousands, because other columns have \
+             a decimal point. `--text {}` keeps a list, and `--decimal-mark point` omits this warning.",
+            self.name,
+            quote(&self.name)
+        ))
+    }
+
     /// The warning for text below the numbers or booleans of a pipe; only once.
     fn late_text(&mut self, row: &Row) -> Result<Option<String>, LoadError> {
         let cell = self.cell(row).trim();
@@ -356,13 +413,27 @@ impl Column {
     }
 
     /// The JSON of its cell; `None` if the default of the schema applies.
-    fn value(&self, row: &Row) -> Result<Option<String>, LoadError> {
+    fn value(&self, row: &Row, is_exported: bool) -> Result<Option<String>, LoadError> {
         let text = self.cell(row);
+        // Only an export is known to quote empty text, and not null. It has no word for null either.
+        let is_text = || text == cell::DATABASE_NULL || row.quoted_empty.contains(&self.position);
         match &self.field {
+            Some(_) if is_exported && is_text() => Ok(Some(cell::string(text))),
             Some(field) => cell::declared(text, field, self.reading, &self.times)
                 .map_err(|error| self.time_error(row, error)),
             None => Ok(Some(cell::guessed(text, self.reading))),
         }
+    }
+
+    /// The JSON of its cell as the source of a key, if that is not its value. A key must not depend on the schema of the
+    /// values: a repeated load has to replace the earlier records.
+    fn key_value(&self, row: &Row) -> Option<String> {
+        let is_converted =
+            matches!(self.field.as_ref()?.kind, FieldKind::Time(_) | FieldKind::Bytes);
+        let text = self.cell(row);
+        let has_value = !text.trim().is_empty() && text != cell::DATABASE_NULL;
+        (is_converted && has_value)
+            .then(|| cell::guessed(text, Reading::Number(DecimalMark::Point)))
     }
 
     fn time_error(&self, row: &Row, error: TimeError) -> LoadError {
@@ -409,6 +480,15 @@ impl Column {
             (_, Reading::Text | Reading::Doubtful(_)) => "text",
         }
     }
+}
+
+fn add_member(members: &mut String, name: &str, value: &str) {
+    if !members.is_empty() {
+        members.push(',');
+    }
+    write_string(members, name);
+    members.push(':');
+    members.push_str(value);
 }
 
 /// Refuses an option for a column that the header lacks.

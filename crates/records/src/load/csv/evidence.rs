@@ -125,6 +125,13 @@ impl Evidence {
         self.suggested_mark().filter(|mark| *mark == DecimalMark::Point || excludes_lists)
     }
 
+    /// Whether the commas separate thousands only because another column has a decimal point. They can also be lists.
+    pub fn has_unproven_thousands(self, convention: Convention) -> bool {
+        let is_guessed = convention.named.is_none() && !self.is_declared;
+        let is_number = matches!(self.reading(convention), Ok(Reading::Number(DecimalMark::Point)));
+        is_guessed && is_number && self.comma.fits && self.comma.occurs && !self.excludes_lists
+    }
+
     pub fn reading(self, convention: Convention) -> Result<Reading, Ambiguous> {
         if self.is_boolean && self.has_values {
             return Ok(Reading::Boolean);

@@ -23,6 +23,8 @@ pub(super) struct Row {
     /// The line in which it begins.
     pub line: u64,
     pub cells: Vec<String>,
+    /// The positions of the cells that are written as `""`.
+    pub quoted_empty: Vec<usize>,
     has_stray_quote: bool,
 }
 
@@ -126,6 +128,8 @@ impl<R: Read> Rows<R> {
         self.scan = Scan { row_line: None, row_bytes: 0, has_stray_quote: false, ..self.scan };
         let mut cells = Vec::new();
         let mut cell = Vec::new();
+        let mut quoted_empty = Vec::new();
+        let mut has_quote = false;
         let mut output = [0; 256];
         loop {
             let input = self.input.fill_buf()?;
@@ -137,16 +141,26 @@ impl<R: Read> Rows<R> {
             }
 
             let (result, consumed, written) = self.parser.read_field(input, &mut output);
-            self.scan.add(input.get(..consumed).unwrap_or_default());
+            let scanned = input.get(..consumed).unwrap_or_default();
+            has_quote |= scanned.contains(&b'"');
+            self.scan.add(scanned);
             self.input.consume(consumed);
             cell.extend_from_slice(output.get(..written).unwrap_or_default());
             self.check_size(cells.len())?;
 
             let ReadFieldResult::Field { record_end } = result else { continue };
+            if std::mem::take(&mut has_quote) && cell.is_empty() {
+                quoted_empty.push(cells.len());
+            }
             cells.push(self.text_of(std::mem::take(&mut cell))?);
             if record_end {
                 let has_stray_quote = self.scan.has_stray_quote;
-                return Ok(Some(Row { line: self.scan.first_line(), cells, has_stray_quote }));
+                return Ok(Some(Row {
+                    line: self.scan.first_line(),
+                    cells,
+                    quoted_empty,
+                    has_stray_quote,
+                }));
             }
         }
     }

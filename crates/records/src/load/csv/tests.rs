@@ -330,6 +330,7 @@ const DEBEZIUM: &str = r#"{"type":"long","connect.name":"io.debezium.time.MicroT
 fn a_time_is_the_one_that_the_file_means() {
     for (avro_type, cell, format, zone, expected) in [
         (DATE, "20260131", "", "", "2026-01-31"),
+        (DATE, "99991231", "", "", "9999-12-31"),
         (DATE, "20484", "", "", "2026-01-31"),
         (DATE, "20484.0", "", "", "2026-01-31"),
         (DATE, "-1", "", "", "1969-12-31"),
@@ -357,6 +358,9 @@ fn a_doubtful_time_is_refused_with_the_option_that_decides() {
     for (avro_type, cell, format, expected) in [
         (DATE, "46053", "", "With `--time-format t=excel`, it is 2026-01-31."),
         (DATE, "20260231", "", "`--time-format t=unix-days` takes it"),
+        (DATE, "00000000", "", "begins with a zero"),
+        (DATE, "010226", "", "begins with a zero"),
+        (DATE, "20260131\n2;0", "", "line 3: the column t has dates such as 20260131, and other"),
         (DATE, "46053.5", "excel", "has a time of day"),
         (DATE, "60", "excel", "is no time in the format"),
         (
@@ -393,7 +397,7 @@ fn a_skipped_column_is_only_in_the_whole_row() {
     assert_eq!(collected.entries[0].bytes, br#"{"n":5}"#);
     assert_eq!(
         collected.entries[0].whole_row.as_deref(),
-        Some(&br#"{"n":5,"index":0,"the id":"1,234"}"#[..])
+        Some(&br#"{"index":0,"the id":"1,234","n":5}"#[..])
     );
 }
 
@@ -406,6 +410,8 @@ fn an_export_loads_with_its_schema() {
     let values = [
         r#"{"s":"+49 30;-1","x":-1.125,"b":{"base64":"AP8="},"d":"2026-01-31","m":{"a":"x;=1"}}"#,
         r#"{"s":"'=1","x":"-Infinity","b":{"base64":""},"d":"1969-01-01","m":{}}"#,
+        r#"{"s":"","x":"NaN","b":{"base64":""},"d":"1969-01-01","m":{}}"#,
+        r#"{"s":"\\N","x":0.5,"b":{"base64":""},"d":"1969-01-01","m":{}}"#,
         r#"{"s":null,"x":1.25,"b":{"base64":"YQ=="},"d":"9999-12-31","m":{}}"#,
     ];
     let export = |values: &[Option<&'static str>]| {
@@ -430,4 +436,50 @@ fn an_export_loads_with_its_schema() {
         let error = stored(&export(&[Some(values[0]), other]), &schema).unwrap_err();
         assert!(error.starts_with("line 3") && error.contains(cause), "{error}");
     }
+}
+
+#[test]
+fn a_key_has_its_cell_as_it_is_written() {
+    let (_, options) =
+        avro(&format!(r#"{{"name":"d","type":{DATE}}},{{"name":"t","type":{MILLIS}}}"#));
+    let mut collected = Collected::default();
+    read(Source::Bytes(b"d,t\n20484,2026-01-31T10:00:00.000Z\n"), &options, &mut collected)
+        .unwrap();
+    let whole_row = collected.entries.remove(0).whole_row.unwrap();
+    assert_eq!(whole_row, br#"{"d":20484,"t":"2026-01-31T10:00:00.000Z"}"#);
+}
+
+#[test]
+fn a_default_does_not_replace_null_silently() {
+    let (_, options) = avro(
+        r#"{"name":"consent","type":["boolean","null"],"default":true},{"name":"n","type":["null","int"],"default":null}"#,
+    );
+    for is_pipe in [false, true] {
+        let text = format!("consent,n\n{},1\n,2\n", "f,\n".repeat(SAMPLE_ROWS));
+        let notes = run(&text, &options, is_pipe).notes;
+        assert_eq!(notes.matches("get the default").count(), 1, "{notes}");
+        assert!(notes.contains("line 1002: empty cells in the column consent"), "{notes}");
+    }
+
+    let export =
+        "_kafka_partition,_kafka_offset,_kafka_timestamp,_kafka_key,consent,n\n0,0,now,,,1\n";
+    assert!(run(export, &options, false).error.unwrap().contains("null or the default"));
+}
+
+#[test]
+fn the_escapes_of_a_database_are_not_stored_as_text() {
+    let schema = avro(r#"{"name":"s","type":["null","string"]},{"name":"b","type":"bytes"}"#);
+    let values = stored("s\tb\n\\N\t\\\\x0102\n", &schema).unwrap();
+    assert_eq!(values, [r#"{"s":null,"b":{"base64":"AQI="}}"#]);
+
+    assert!(stored("s\tb\nC:\\new\tx\n", &schema).is_ok());
+    let error = stored("s\tb\na\\nb\tx\n\\N\tx\n", &schema).unwrap_err();
+    assert!(error.starts_with("line 2: a backslash can be an escape"), "{error}");
+}
+
+#[test]
+fn thousands_that_only_another_column_shows_get_a_warning() {
+    let notes = |text: &str| run(text, &CsvOptions::default(), false).notes;
+    assert!(notes("load\tports\n1.5\t80,443\n").contains("`--text ports` keeps a list"));
+    assert!(!notes("load\tsum\n1.5\t80,443\n2\t1,250.5\n").contains("keeps a list"));
 }

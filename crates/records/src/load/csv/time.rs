@@ -145,18 +145,33 @@ impl TimeRules {
         self.write(moment, field).map(Some)
     }
 
+    /// The format in which a number is read as a date, if the user has named none.
+    pub fn guessed_format(&self, cell: &str, field: TimeField) -> Option<TimeFormat> {
+        let is_guessed = self.format.is_none() && field.unit == TimeUnit::Days;
+        let number = Number::parse(cell).filter(|_| is_guessed)?;
+        self.read_unnamed(&number, field).ok()?;
+        Some(if parse_digits(&number).is_some() {
+            TimeFormat::Digits
+        } else {
+            TimeFormat::UnixDays
+        })
+    }
+
     /// Reads a number for which the user has named no format.
     fn read_unnamed(&self, number: &Number<'_>, field: TimeField) -> Result<Moment, TimeError> {
         let plausible =
             |format| self.read(number, format).filter(|moment| moment.is_plausible(format));
-        let as_digits = plausible(TimeFormat::Digits);
-        if let (TimeUnit::Days, Some(day)) = (field.unit, as_digits) {
-            // As days, 20260131 is in the year 57440.
+        if let (TimeUnit::Days, Some(day)) = (field.unit, self.read(number, TimeFormat::Digits)) {
+            // As days, 20260131 is in the year 57440. Any year counts, because 99991231 is a usual end of validity.
             return Ok(day);
+        }
+        if number.has_leading_zero {
+            // Such cells are 00000000 for no date, and 010226 for a day with a short year.
+            return Err(TimeError::Invalid("begins with a zero, so it is no time since 1970"));
         }
 
         let has_raw_values = matches!(field.form, TimeForm::Number | TimeForm::TextOrNumber);
-        if has_raw_values && number.fraction.is_empty() && as_digits.is_none() {
+        if has_raw_values && number.fraction.is_empty() && plausible(TimeFormat::Digits).is_none() {
             // The raw value of a field without a zone counts the time on its clock.
             let format = TimeFormat::of_unit(field.unit);
             let raw = Self::default().read(number, format);
@@ -267,6 +282,7 @@ impl Moment {
 /// A number without separators of thousands.
 struct Number<'c> {
     is_negative: bool,
+    has_leading_zero: bool,
     whole: i128,
     /// The digits after the point or comma, without zeros at their end.
     fraction: &'c str,
@@ -281,6 +297,7 @@ impl<'c> Number<'c> {
         }
         Some(Self {
             is_negative: digits.len() < whole.len(),
+            has_leading_zero: digits.len() > 1 && digits.starts_with('0'),
             whole: whole.parse().ok()?,
             fraction: fraction.trim_end_matches('0'),
         })

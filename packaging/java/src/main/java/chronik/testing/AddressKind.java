@@ -9,7 +9,7 @@ import java.util.regex.Pattern;
 
 /** The two services whose addresses a Spring application has in its properties. */
 enum AddressKind {
-    BROKER("spring.kafka.bootstrap-servers", "bootstrapservers|kafka(streams)?binderbrokers"),
+    BROKER("spring.kafka.bootstrap-servers", "bootstrapservers|kafkabootstrapaddress|kafka(streams)?binderbrokers"),
     REGISTRY("spring.kafka.properties.schema.registry.url", "schemaregistry(url|clientendpoint)");
 
     /** The index of a list element: {@code [0]} in a file, {@code _0} or {@code _0_} in a variable. */

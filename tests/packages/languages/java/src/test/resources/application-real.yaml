@@ -22,5 +22,7 @@ spring:
       properties:
         main.consumer.bootstrap.servers: ${REAL_CLUSTER}
         producer.bootstrap.servers: ${REAL_CLUSTER}
+kafka:
+  bootstrapAddress: ${REAL_CLUSTER}
 audit:
   bootstrap-servers: ${REAL_CLUSTER}

@@ -49,7 +49,11 @@ class Replaced {
         }
 
         @Test
-        void aPropertyOfTheApplicationIsReplaced(Broker broker, @Value("${audit.bootstrap-servers}") String servers) {
+        void aPropertyOfTheApplicationIsReplaced(
+                Broker broker,
+                @Value("${audit.bootstrap-servers}") String servers,
+                @Value("${kafka.bootstrapAddress}") String address) {
+            assertEquals(broker.bootstrapServers(), address);
             assertEquals(broker.bootstrapServers(), servers);
         }
 

@@ -1,0 +1,85 @@
+//! Cells that are valid for their field, but whose meaning the other rows of the file put in doubt.
+
+use chronik_schema::fields::{Field, FieldKind};
+
+use super::{
+    cell::{self, DATABASE_NULL},
+    time::{TimeFormat, TimeRules},
+};
+use crate::load::LoadError;
+
+/// What the rows so far show about a column with a field.
+#[derive(Default)]
+pub(super) struct FieldWatch {
+    /// The format of its first number, if it has dates.
+    date_format: Option<TimeFormat>,
+    has_taken_default: bool,
+}
+
+impl FieldWatch {
+    /// Refuses a column with both `20260131` and days since 1970. Beside the first form, `0` stands for no date.
+    pub fn check_date(
+        &mut self,
+        cell: &str,
+        field: &Field,
+        times: &TimeRules,
+        line: u64,
+    ) -> Result<(), LoadError> {
+        let FieldKind::Time(time) = field.kind else { return Ok(()) };
+        let Some(format) = times.guessed_format(cell.trim(), time) else { return Ok(()) };
+        if *self.date_format.get_or_insert(format) == format {
+            return Ok(());
+        }
+
+        let cause =
+            format!("the column {} has dates such as 20260131, and other numbers", field.name);
+        Err(LoadError::at(line, cause).help("Leave a cell empty if it has no date."))
+    }
+
+    /// The warning for the first empty cell that can mean null, but gets a default.
+    pub fn default_warning(&mut self, cell: &str, field: &Field, line: u64) -> Option<String> {
+        let is_first = cell.is_empty() && hides_null(field) && !self.has_taken_default;
+        self.has_taken_default |= is_first;
+        is_first.then(|| {
+            format!(
+                "line {line}: empty cells in the column {} get the default of its field, and not null. \
+                 Write {DATABASE_NULL} for null.",
+                field.name
+            )
+        })
+    }
+}
+
+/// Whether the field can be null, but a value that lacks it gets something else.
+pub(super) fn hides_null(field: &Field) -> bool {
+    field.is_nullable && field.has_default
+}
+
+/// Finds the text format of PostgreSQL and MySQL, in which `a\nb` has a line break. In other files, it is a path of Windows.
+#[derive(Default)]
+pub(super) struct EscapeWatch {
+    has_database_null: bool,
+    first_escape_line: Option<u64>,
+}
+
+impl EscapeWatch {
+    pub fn check(&mut self, cell: &str, field: &Field, line: u64) -> Result<(), LoadError> {
+        let is_binary = || field.kind == FieldKind::Bytes && cell::bytes(cell).is_some();
+        if cell == DATABASE_NULL {
+            self.has_database_null = true;
+        } else if cell.contains('\\') && !is_binary() {
+            self.first_escape_line.get_or_insert(line);
+        }
+
+        let Some(line) = self.first_escape_line.filter(|_| self.has_database_null) else {
+            return Ok(());
+        };
+        let cause = format!(
+            "a backslash can be an escape of a database, because the file has {DATABASE_NULL} for null"
+        );
+        Err(LoadError::at(line, cause).help(format!(
+            "Export the table as CSV, as with PostgreSQL's `(FORMAT csv, HEADER)`. \
+             If backslashes are ordinary characters, leave the cells with {DATABASE_NULL} empty."
+        )))
+    }
+}
