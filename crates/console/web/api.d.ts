@@ -2203,7 +2203,11 @@ sync_p99: number | null,
 /**
  * 99 % of the writes.
  */
-write_p99: number | null, };
+write_p99: number | null, 
+/**
+ * Whether the disk is saturated, and writes most bytes to both the journal and a segment.
+ */
+needs_journal_volume: boolean, };
 
 /**
  * A slow request.

@@ -141,12 +141,12 @@ fn the_key_of_an_open_record_is_deleted_in_each_partition() {
     let browser = start("console-delete-enlarged");
     let directory = Directory::new("console-delete-enlarged-files");
     let shell = |command: &str| browser.node.shell(command, &directory.0).text;
-    shell("chronik topic create u -p 3; for p in 0 1 2; do chronik produce u -p $p -k ann v; done");
+    shell("chronik topic create v -p 3; for p in 0 1 2; do chronik produce v -p $p -k ann v; done");
 
     let original =
         json!({"partition": 1, "offset": 0, "key": true, "value": false, "headers": false});
     let deleted =
-        browser.change("POST", "/topics/u/records", &json!({"value": null, "copy_of": original}));
+        browser.change("POST", "/topics/v/records", &json!({"value": null, "copy_of": original}));
     assert_eq!(deleted["records"], 3);
 }
 
