@@ -1,4 +1,4 @@
-//! What the sampled keys of a topic look like.
+//! The forms of the sampled keys of a topic.
 
 use std::collections::BTreeSet;
 

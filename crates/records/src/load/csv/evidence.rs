@@ -1,4 +1,4 @@
-//! What the cells of a column show about its type and its decimal mark.
+//! The evidence in the cells of a column about its type and its decimal mark.
 
 use super::number::{self, DecimalMark};
 

@@ -21,7 +21,7 @@ const LABELS: [&str; 9] = [
     "totaal",
 ];
 
-/// Follows the first column, which has the label.
+/// Watches the first column, which has the label.
 pub(super) struct TotalCheck {
     /// Its position and its name; `None` if no row can be a total.
     column: Option<(usize, String)>,
