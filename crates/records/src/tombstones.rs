@@ -4,6 +4,7 @@
 //! and each version gives other bytes, and so another partition. For such keys, the whole topic is searched.
 
 mod key_forms;
+mod key_versions;
 mod search;
 
 use bytes::Bytes;
@@ -13,9 +14,9 @@ use chronik_admin::{
     units::plural,
 };
 use chronik_client::{Client, ConsumedRecord, PartitionName, Record};
-use chronik_registry_client::{Decoder, Encoder, Part, Version};
+use chronik_registry_client::{Decoder, Part};
 
-use self::{key_forms::KeyForms, search::Search};
+use self::{key_forms::KeyForms, key_versions::KeyVersions, search::Search};
 use crate::{
     keys::KeyQuery,
     placement::{self, Detection, KeyHash},
@@ -95,8 +96,7 @@ pub struct Tombstones<'d> {
     detection: Detection,
     target: Target,
     sampled: KeyForms,
-    /// The latest schema of the keys with its ID, if the user has named none.
-    latest: Option<(Encoder, i32)>,
+    versions: KeyVersions,
     /// The warnings for the first result.
     warnings: Vec<String>,
 }
@@ -133,12 +133,12 @@ impl<'d> Tombstones<'d> {
             target: Target::new(client.env(), partitions.all().to_vec(), detection.hash()),
             detection,
             sampled: KeyForms::default(),
-            latest: None,
+            versions: KeyVersions::default(),
             warnings: Vec::new(),
         };
         tombstones.method = tombstones.choose_method().await?;
-        if tombstones.method == Method::SearchOnly && rules.encoding == KeyEncoding::Unnamed {
-            tombstones.latest = tombstones.latest_schema().await;
+        if let Some(decoder) = decoder.filter(|_| tombstones.method == Method::SearchOnly) {
+            tombstones.versions = KeyVersions::load(decoder.registry(), partitions.topic()).await;
         }
         Ok(tombstones)
     }
@@ -203,14 +203,6 @@ impl<'d> Tombstones<'d> {
         Ok(Method::Hash)
     }
 
-    /// `None` for keys without a schema. If the registry fails, the search reports that at the first key that needs it.
-    async fn latest_schema(&self) -> Option<(Encoder, i32)> {
-        let registry = self.decoder?.registry();
-        let body = registry.version(&Part::Key.subject(&self.topic), Version::Latest).await.ok()?;
-        let encoder = Encoder::new(registry.load(&body).await.ok()?, None).ok()?;
-        Some((encoder, body.id?))
-    }
-
     async fn has_one_version(&self) -> bool {
         let Some(decoder) = self.decoder else { return false };
         let versions = decoder.registry().versions(&Part::Key.subject(&self.topic), true).await;
@@ -245,6 +237,13 @@ impl<'d> Tombstones<'d> {
 
         let mut placed =
             Placed { warnings: std::mem::take(&mut self.warnings), ..Placed::default() };
+        if deletions.iter().any(|deletion| self.versions.only_some_fit(&deletion.text)) {
+            placed.warnings.push(format!(
+                "some versions of the key schema of {} have other fields, and their keys stay. Delete those with their own fields.",
+                self.topic
+            ));
+        }
+
         let mut unfound = 0;
         let mut has_unlike_key = false;
         for (deletion, stored) in deletions.into_iter().zip(search.into_found()) {
@@ -280,12 +279,7 @@ impl<'d> Tombstones<'d> {
         if self.rules.encoding != KeyEncoding::Format {
             queries.push(KeyQuery::typed(deletion.text.clone()));
         }
-
-        // The encoding has added the defaults of the fields that the text lacks, so the stored key has another JSON.
-        if let (Some((encoder, id)), Ok(text)) = (&self.latest, str::from_utf8(&deletion.text)) {
-            queries
-                .extend(encoder.encode(*id, text).ok().map(|bytes| KeyQuery::exact(bytes.into())));
-        }
+        queries.extend(self.versions.encodings(&deletion.text).into_iter().map(KeyQuery::exact));
         queries
     }
 

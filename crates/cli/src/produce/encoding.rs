@@ -28,6 +28,7 @@ use crate::{
 /// The options of `produce` for schemas and formats.
 #[derive(Args, Debug)]
 #[command(next_help_heading = "Schemas and formats")]
+#[command(group = clap::ArgGroup::new("any_schema").args(["schema", "key_schema"]).multiple(true))]
 pub(super) struct EncodingArgs {
     /// Encode each value, which is JSON, with the latest version of its subject, an ID or a registered file
     #[arg(long, alias = "value-schema", value_name = "latest|ID|FILE", value_parser = parse_choice)]
@@ -208,10 +209,10 @@ impl<'a> Encoding<'a> {
         Ok(PartEncoding { part, encoder, id: id.unwrap_or_default(), unregistered })
     }
 
-    /// The schema of the values, if they have one.
-    pub fn of_values(&self) -> Option<Encoder> {
-        let of_values = self.parts.iter().find(|encoding| encoding.part == Part::Value);
-        of_values.map(|encoding| encoding.encoder.clone())
+    /// The encoder of a part, if that has a schema.
+    pub fn of_part(&self, part: Part) -> Option<Encoder> {
+        let encoding = self.parts.iter().find(|encoding| encoding.part == part);
+        encoding.map(|encoding| encoding.encoder.clone())
     }
 
     /// Encodes a record from this line of the input. Null remains null.

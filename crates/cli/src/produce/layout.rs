@@ -3,10 +3,10 @@
 use std::{io::IsTerminal as _, path::Path};
 
 use chronik_records::load::{CsvOptions, DecimalMark, Layout, TimeFormat};
-use chronik_registry_client::Encoder;
+use chronik_registry_client::{Encoder, Part};
 use clap::{Args, ValueEnum};
 
-use super::ProduceArgs;
+use super::{ProduceArgs, encoding::Encoding};
 use crate::{
     failure::{Failure, Result},
     output::Output,
@@ -41,11 +41,11 @@ pub(super) struct LayoutArgs {
     #[arg(long)]
     no_quoting: bool,
     /// What the numbers in a column of dates or timestamps are: excel, yyyymmdd, unix-days, unix-seconds, unix-millis, unix-micros or unix-nanos; can be repeated
-    #[arg(long = "time-format", value_name = "COLUMN=FORMAT", requires = "schema")]
+    #[arg(long = "time-format", value_name = "COLUMN=FORMAT", requires = "any_schema")]
     #[arg(value_parser = TimeFormat::of_column)]
     time_formats: Vec<(String, TimeFormat)>,
     /// The zone of the times in CSV that have none, such as UTC, +01:00 or Europe/Berlin
-    #[arg(long, value_name = "ZONE", requires = "schema", allow_hyphen_values = true)]
+    #[arg(long, value_name = "ZONE", requires = "any_schema", allow_hyphen_values = true)]
     time_zone: Option<String>,
 }
 
@@ -109,7 +109,7 @@ impl LayoutArgs {
         self.input.is_some()
     }
 
-    fn csv_options(&self, schema: Option<Encoder>) -> CsvOptions {
+    fn csv_options(&self, schema: Option<Encoder>, key_schema: Option<Encoder>) -> CsvOptions {
         let decimal_mark = self.decimal_mark.map(|mark| match mark {
             Mark::Point => DecimalMark::Point,
             Mark::Comma => DecimalMark::Comma,
@@ -125,15 +125,16 @@ impl LayoutArgs {
             time_formats: self.time_formats.clone(),
             time_zone: self.time_zone.clone(),
             schema,
+            key_schema,
         }
     }
 }
 
-/// The layout of the input, with a hint if the user has probably meant another one. `schema` is that of the values.
+/// The layout of the input, with a hint if the user has probably meant another one.
 pub(super) fn choose(
     args: &ProduceArgs,
     file: Option<&Path>,
-    schema: Option<Encoder>,
+    encoding: Option<&Encoding<'_>>,
     output: &Output,
 ) -> Result<Layout> {
     let is_typed = file.is_none() && std::io::stdin().is_terminal();
@@ -162,7 +163,11 @@ pub(super) fn choose(
             "--raw, -K and --tombstone without --key-from read lines, so they cannot be combined with this --input",
         )
         .help("`--key-from .FIELD` takes the key from a column or a field.")),
-        Some(Input::Csv) => Ok(Layout::Csv(Box::new(args.layout.csv_options(schema)))),
+        Some(Input::Csv) => {
+            let schema_of = |part| encoding?.of_part(part);
+            let key_schema = schema_of(Part::Key).filter(|_| args.key_from.is_some());
+            Ok(Layout::Csv(Box::new(args.layout.csv_options(schema_of(Part::Value), key_schema))))
+        }
         Some(Input::Json) => Ok(Layout::Json),
         Some(Input::Jsonl) => Ok(Layout::JsonLines),
         Some(Input::Whole) => Ok(Layout::Whole),

@@ -98,8 +98,7 @@ impl<'a> Production<'a> {
     pub async fn write_input(&mut self) -> Result<()> {
         let Self { context, args, .. } = *self;
         let file = args.file.as_deref().and_then(files::unless_standard_input);
-        let schema = self.encoding.as_ref().and_then(Encoding::of_values);
-        let layout = layout::choose(args, file, schema, &context.output)?;
+        let layout = layout::choose(args, file, self.encoding.as_ref(), &context.output)?;
 
         // A pipe can be silent for long, so its missing topic is reported at once. A bad file creates no topic.
         let is_pipe = file.is_none() && !RedirectedFile::exists();

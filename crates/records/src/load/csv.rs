@@ -10,9 +10,11 @@
 //! - A pipe gives the records of the same file, or says at which row it differs.
 
 mod cell;
+mod column;
 mod columns;
 mod evidence;
 mod header;
+mod key_cell;
 mod number;
 mod rows;
 mod table;
@@ -54,6 +56,8 @@ pub struct CsvOptions {
     pub time_zone: Option<String>,
     /// The schema of the values, whose fields decide the types of their columns.
     pub schema: Option<Encoder>,
+    /// The schema of keys that are taken from the rows. Its fields decide how their times and bytes are converted.
+    pub key_schema: Option<Encoder>,
 }
 
 pub(super) fn read(

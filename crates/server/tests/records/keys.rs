@@ -191,13 +191,14 @@ fn a_tombstone_finds_a_key_that_has_got_a_default() {
     shell.run(
         r#"set -e
         chronik topic create t -p 6
-        for more in '' ',{"name":"tenant","type":"string","default":"a"}'; do
+        for more in '' ',{"name":"tenant","type":"string","default":"a"}' ',{"name":"zone","type":"int","default":0}'; do
             echo '{"type":"record","name":"K","fields":[{"name":"id","type":"int"}'$more']}' > k.avsc
             chronik produce t -k '{"id":1}' --key-schema k.avsc --register v
-        done
-        chronik produce t -k '{"id":1}' --tombstone"#,
+        done"#,
     );
-    assert_eq!(shell.run(COUNT_LIVE_KEYS), "0 2\n");
+    shell.expect(r#"chronik produce t -k '{"id":1,"zone":0}' --tombstone"#, 0, "their keys stay");
+    shell.run(r#"chronik produce t -k '{"id":1}' --tombstone"#);
+    assert_eq!(shell.run(COUNT_LIVE_KEYS), "0 3\n");
 }
 
 #[test]

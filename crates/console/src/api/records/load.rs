@@ -133,7 +133,9 @@ async fn load_file(
         ..CsvOptions::default()
     };
     if let Some(schema) = &file.key_schema {
-        encoders.push(PartEncoder::find(&view, &topic, Part::Key, schema, None).await?);
+        let of_keys = PartEncoder::find(&view, &topic, Part::Key, schema, None).await?;
+        options.key_schema = file.key_field.as_ref().map(|_| of_keys.encoder.clone());
+        encoders.push(of_keys);
     }
     if let Some(schema) = &file.value_schema {
         let of_values =

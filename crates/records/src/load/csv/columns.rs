@@ -5,18 +5,20 @@ use std::collections::BTreeMap;
 use chronik_admin::command_line::quote;
 use chronik_registry_client::Encoder;
 use chronik_schema::{
-    fields::{Field, FieldKind, TimeField, TimeUnit},
+    fields::{Field, FieldKind},
     json::write_string,
 };
 
 use super::{
-    CsvOptions, cell,
+    CsvOptions,
+    column::Column,
     evidence::{Ambiguous, Convention, Evidence, Reading},
+    key_cell::KeySource,
     number::DecimalMark,
     rows::Row,
     table::Table,
-    time::{self, TimeError, TimeFormat, TimeRules},
-    watch::{self, EscapeWatch, FieldWatch},
+    time::{self, TimeRules},
+    watch::{EscapeWatch, FieldWatch},
 };
 use crate::{
     export,
@@ -25,7 +27,8 @@ use crate::{
 
 /// The number of columns that a note names.
 const NAMED_MAX: usize = 30;
-const EXACT_COPY_HELP: &str = "Remove the row. `chronik consume --json` and `chronik produce --json` copy each record exactly.";
+const EXACT_COPY_HELP: &str =
+    "`chronik consume --json` and `chronik produce --json` copy each record exactly.";
 
 /// The columns that have a name.
 pub(super) struct Columns {
@@ -40,29 +43,12 @@ pub(super) struct Columns {
     warnings: Vec<String>,
 }
 
-struct Column {
-    position: usize,
-    name: String,
-    field: Option<Field>,
-    is_skipped: bool,
-    times: TimeRules,
-    /// `None` if its cells decide nothing.
-    evidence: Option<Evidence>,
-    /// The line and the text of the first cell whose number depends on the decimal mark.
-    ambiguous: Option<(u64, String)>,
-    reading: Reading,
-    /// Whether a record has a value with that reading.
-    is_settled: bool,
-    has_warned: bool,
-    has_warned_of_thousands: bool,
-    watch: FieldWatch,
-}
-
 impl Columns {
     pub fn new(table: &Table<'_>, options: &CsvOptions) -> Result<Self, LoadError> {
         check_names(table, options)?;
         let declared = options.schema.iter().flat_map(Encoder::fields);
         let mut fields = BTreeMap::from_iter(declared.map(|field| (field.name.clone(), field)));
+        let key_fields = options.key_schema.as_ref().map(Encoder::fields);
         let restores_export = table.header.is_of_export && options.schema.is_some();
 
         let mut all = Vec::new();
@@ -82,6 +68,7 @@ impl Columns {
                 position,
                 name: name.to_owned(),
                 field,
+                key_source: KeySource::new(name, key_fields.as_deref()),
                 is_skipped,
                 times: TimeRules::default(),
                 evidence,
@@ -131,10 +118,13 @@ impl Columns {
             let cell = column.cell(row);
             let Some(field) = &column.field else { continue };
             if self.delimiter == b'\t' {
-                self.escapes.check(cell, field, row.line)?;
+                warnings.extend(self.escapes.check(cell, field, row.line)?);
             }
             column.watch.check_date(cell, field, &column.times, row.line)?;
             warnings.extend(column.watch.default_warning(cell, field, row.line));
+            if row.quoted_empty.contains(&column.position) {
+                warnings.extend(column.watch.empty_text_warning(field, row.line));
+            }
         }
         Ok(warnings)
     }
@@ -229,7 +219,7 @@ impl Columns {
             if !column.is_skipped {
                 add_member(&mut members, &column.name, &value);
             }
-            add_member(&mut key_members, &column.name, &column.key_value(row).unwrap_or(value));
+            add_member(&mut key_members, &column.name, &column.key_value(row)?.unwrap_or(value));
         }
 
         let object = |members: &str| format!("{{{members}}}").into_bytes();
@@ -247,9 +237,22 @@ impl Columns {
         let has_fields =
             self.all.iter().any(|column| !export::is_own_column(&column.name) && is_filled(column));
 
-        let is_doubtful = |column: &&Column| {
-            !is_filled(column) && column.field.as_ref().is_some_and(watch::hides_null)
+        // Exports of earlier releases have no quotes for empty text.
+        let can_hide_value = |field: &Field| {
+            field.has_default && (field.is_nullable || field.kind == FieldKind::Text)
         };
+        let is_doubtful = |column: &&Column| {
+            !is_filled(column) && column.field.as_ref().is_some_and(can_hide_value)
+        };
+
+        if let Some(column) = self.all.iter().find(|column| column.has_untyped_word(row)) {
+            let cause = format!(
+                "{} in the column {} can be text or have another type",
+                column.cell(row),
+                column.name
+            );
+            return Err(LoadError::at(row.line, cause).help(EXACT_COPY_HELP));
+        }
 
         let cause = match (has_other_value, has_fields) {
             (true, _) => {
@@ -259,7 +262,7 @@ impl Columns {
             (false, true) => match self.all.iter().find(is_doubtful) {
                 // A record of an earlier version of the schema lacks the field.
                 Some(column) => format!(
-                    "the empty cell in the column {} can be null or the default of its field",
+                    "the empty cell in the column {} can be null, empty or the default of its field",
                     column.name
                 ),
                 None => return Ok(()),
@@ -307,178 +310,11 @@ impl Columns {
         if self.restores_export {
             notes.push(
                 "The columns with the position, the key and the headers of the exported records are skipped. \
-                 `--key-from ._kafka_key` keeps the keys."
+                 `--key-from ._kafka_key` keeps the keys; add `--key-schema` if they have a schema."
                     .to_owned(),
             );
         }
         notes
-    }
-}
-
-impl Column {
-    fn cell<'r>(&self, row: &'r Row) -> &'r str {
-        row.cells.get(self.position).map_or("", String::as_str)
-    }
-
-    /// The evidence with the cell of this row, if that adds any.
-    fn evidence_after(&self, row: &Row) -> Option<Evidence> {
-        let before = self.evidence?;
-        let cell = Some(self.cell(row).trim()).filter(|cell| !cell.is_empty())?;
-        Some(before.with(cell)).filter(|after| *after != before)
-    }
-
-    fn accept(&mut self, evidence: Evidence, row: &Row) {
-        if evidence.is_ambiguous && self.ambiguous.is_none() {
-            self.ambiguous = Some((row.line, self.cell(row).trim().to_owned()));
-            // No record has such a number yet, so the mark can still change.
-            self.is_settled &= !matches!(self.reading, Reading::Number(_));
-        }
-        self.evidence = Some(evidence);
-    }
-
-    /// Changes the reading, as far as the records so far allow.
-    fn adopt(&mut self, reading: Reading) -> Result<(), LoadError> {
-        match (self.reading, reading) {
-            _ if !self.is_settled => self.reading = reading,
-            (Reading::Number(old), Reading::Number(new)) if old != new && !self.is_skipped => {
-                if self.ambiguous.is_some() {
-                    return Err(self.ambiguity());
-                }
-                self.reading = reading;
-            }
-            _ => {}
-        }
-        Ok(())
-    }
-
-    fn ambiguity(&self) -> LoadError {
-        let (line, cell) = self.ambiguous.clone().unwrap_or_default();
-        let cause = format!("{cell} in the column {} can have a fraction or thousands", self.name);
-        LoadError::at(line, cause)
-            .help("Add `--decimal-mark point` or `--decimal-mark comma`, or `--text COLUMN` if it is no number.")
-    }
-
-    /// The warning for a column that can be numbers or lists; only once.
-    fn doubt(&mut self) -> Option<String> {
-        let Reading::Doubtful(mark) = self.reading else { return None };
-        self.warn_once(|name| {
-            format!(
-                "the column {name} stays text, because its cells can be numbers or lists. \
-                 `--decimal-mark {mark}` makes them numbers, and `--text {}` omits this warning.",
-                quote(name)
-            )
-        })
-    }
-
-    /// The warning for `80,443` if only other columns say what it is; only once.
-    fn thousands_warning(&mut self) -> Option<String> {
-        let (line, cell) = self.ambiguous.as_ref().filter(|_| !self.is_skipped)?;
-        // A pipe must still warn if a later cell of the column is text.
-        if std::mem::replace(&mut self.has_warned_of_thousands, true) {
-            return None;
-        }
-        Some(format!(
-            "line {line}: the comma of {cell} in the column {} separates thousands, because other columns have \
-             a decimal point. `--text {}` keeps a list, and `--decimal-mark point` omits this warning.",
-            self.name,
-            quote(&self.name)
-        ))
-    }
-
-    /// The warning for text below the numbers or booleans of a pipe; only once.
-    fn late_text(&mut self, row: &Row) -> Result<Option<String>, LoadError> {
-        let cell = self.cell(row).trim();
-        // Such a cell would be converted like the earlier ones, although the file would leave it as it is.
-        if !cell::guessed(cell, self.reading).starts_with('"') {
-            let cause = format!("{cell} in the column {} can be a number or a list", self.name);
-            return Err(
-                LoadError::at(row.line, cause).help("Add `--decimal-mark`, or `--text COLUMN`.")
-            );
-        }
-
-        let earlier = self.type_name();
-        Ok(self.warn_once(|name| {
-            format!(
-                "line {}: {cell} in the column {name} stays text, but the earlier rows have the type {earlier}. \
-                 `--text {}` makes the whole column text, and `--file` reads all rows first.",
-                row.line,
-                quote(name)
-            )
-        }))
-    }
-
-    fn warn_once(&mut self, text: impl FnOnce(&str) -> String) -> Option<String> {
-        let has_warned = std::mem::replace(&mut self.has_warned, true);
-        (!has_warned && !self.is_skipped).then(|| text(&self.name))
-    }
-
-    /// The JSON of its cell; `None` if the default of the schema applies.
-    fn value(&self, row: &Row, is_exported: bool) -> Result<Option<String>, LoadError> {
-        let text = self.cell(row);
-        // Only an export is known to quote empty text, and not null. It has no word for null either.
-        let is_text = || text == cell::DATABASE_NULL || row.quoted_empty.contains(&self.position);
-        match &self.field {
-            Some(_) if is_exported && is_text() => Ok(Some(cell::string(text))),
-            Some(field) => cell::declared(text, field, self.reading, &self.times)
-                .map_err(|error| self.time_error(row, error)),
-            None => Ok(Some(cell::guessed(text, self.reading))),
-        }
-    }
-
-    /// The JSON of its cell as the source of a key, if that is not its value. A key must not depend on the schema of the
-    /// values: a repeated load has to replace the earlier records.
-    fn key_value(&self, row: &Row) -> Option<String> {
-        let is_converted =
-            matches!(self.field.as_ref()?.kind, FieldKind::Time(_) | FieldKind::Bytes);
-        let text = self.cell(row);
-        let has_value = !text.trim().is_empty() && text != cell::DATABASE_NULL;
-        (is_converted && has_value)
-            .then(|| cell::guessed(text, Reading::Number(DecimalMark::Point)))
-    }
-
-    fn time_error(&self, row: &Row, error: TimeError) -> LoadError {
-        let at = |cause: &str| {
-            LoadError::at(
-                row.line,
-                format!("{} in the column {} {cause}", self.cell(row).trim(), self.name),
-            )
-        };
-        let option =
-            |format: &str| format!("`--time-format {}`", quote(&format!("{}={format}", self.name)));
-
-        match error {
-            TimeError::Invalid(cause) => at(cause),
-            TimeError::NoZone => at("has no zone, which its field needs")
-                .help("Add `--time-zone UTC`, or another zone such as Europe/Berlin or +01:00."),
-            TimeError::UnknownNumber(readings) => {
-                let mut help = String::new();
-                for (format, time) in readings {
-                    help += &format!("With {}, it is {time}. ", option(format.name()));
-                }
-                let unit = self.time_field().map_or(TimeUnit::Days, |field| field.unit);
-                help += &format!(
-                    "{} takes it in the unit of the field.",
-                    option(TimeFormat::of_unit(unit).name())
-                );
-                at("is a number that can stand for several times").help(help)
-            }
-        }
-    }
-
-    fn time_field(&self) -> Option<TimeField> {
-        if let FieldKind::Time(field) = self.field.as_ref()?.kind { Some(field) } else { None }
-    }
-
-    fn type_name(&self) -> &'static str {
-        match (self.field.as_ref().map(|field| field.kind), self.reading) {
-            (Some(FieldKind::Boolean), _) | (_, Reading::Boolean) => "boolean",
-            (Some(FieldKind::Nested), _) => "JSON",
-            (Some(FieldKind::Time(TimeField { unit: TimeUnit::Days, .. })), _) => "date",
-            (Some(FieldKind::Time(_)), _) => "timestamp",
-            (_, Reading::Number(DecimalMark::Comma)) => "number with a decimal comma",
-            (_, Reading::Number(DecimalMark::Point)) => "number",
-            (_, Reading::Text | Reading::Doubtful(_)) => "text",
-        }
     }
 }
 

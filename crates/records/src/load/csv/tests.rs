@@ -330,6 +330,7 @@ const DEBEZIUM: &str = r#"{"type":"long","connect.name":"io.debezium.time.MicroT
 fn a_time_is_the_one_that_the_file_means() {
     for (avro_type, cell, format, zone, expected) in [
         (DATE, "20260131", "", "", "2026-01-31"),
+        (DATE, "00010101", "", "", "0001-01-01"),
         (DATE, "99991231", "", "", "9999-12-31"),
         (DATE, "20484", "", "", "2026-01-31"),
         (DATE, "20484.0", "", "", "2026-01-31"),
@@ -463,7 +464,7 @@ fn a_default_does_not_replace_null_silently() {
 
     let export =
         "_kafka_partition,_kafka_offset,_kafka_timestamp,_kafka_key,consent,n\n0,0,now,,,1\n";
-    assert!(run(export, &options, false).error.unwrap().contains("null or the default"));
+    assert!(run(export, &options, false).error.unwrap().contains("empty or the default"));
 }
 
 #[test]
@@ -472,7 +473,8 @@ fn the_escapes_of_a_database_are_not_stored_as_text() {
     let values = stored("s\tb\n\\N\t\\\\x0102\n", &schema).unwrap();
     assert_eq!(values, [r#"{"s":null,"b":{"base64":"AQI="}}"#]);
 
-    assert!(stored("s\tb\nC:\\new\tx\n", &schema).is_ok());
+    let unproven = run("s\tb\nC:\\new\tx\n", &schema.1, false);
+    assert!(unproven.error.is_none() && unproven.notes.contains("backslashes stay as they are"));
     let error = stored("s\tb\na\\nb\tx\n\\N\tx\n", &schema).unwrap_err();
     assert!(error.starts_with("line 2: a backslash can be an escape"), "{error}");
 }
@@ -482,4 +484,38 @@ fn thousands_that_only_another_column_shows_get_a_warning() {
     let notes = |text: &str| run(text, &CsvOptions::default(), false).notes;
     assert!(notes("load\tports\n1.5\t80,443\n").contains("`--text ports` keeps a list"));
     assert!(!notes("load\tsum\n1.5\t80,443\n2\t1,250.5\n").contains("keeps a list"));
+}
+
+#[test]
+fn the_schema_of_a_key_converts_its_times() {
+    let (_, of_days) = avro(&format!(r#"{{"name":"d","type":{DATE}}}"#));
+    let (_, scalar) = encoder(Format::Avro, DATE);
+    let key_row = |options: &CsvOptions, key_options: &CsvOptions, cell: &str| {
+        let options = CsvOptions { key_schema: key_options.schema.clone(), ..options.clone() };
+        let mut collected = Collected::default();
+        read(Source::Bytes(format!("d\n{cell}\n").as_bytes()), &options, &mut collected)
+            .map_err(|error| error.message)?;
+        let entry = collected.entries.remove(0);
+        Ok::<_, String>(String::from_utf8(entry.whole_row.unwrap_or(entry.bytes)).unwrap())
+    };
+
+    let day = r#"{"d":"2026-01-31"}"#;
+    for of_values in [&of_days, &CsvOptions::default()] {
+        assert_eq!(key_row(of_values, &of_days, "20260131").unwrap(), day);
+        assert!(key_row(of_values, &of_days, "46053").unwrap_err().contains("several times"));
+    }
+    assert_eq!(key_row(&of_days, &scalar, "20260131").unwrap(), day);
+    assert_eq!(key_row(&of_days, &scalar, "20484").unwrap(), r#"{"d":20484}"#);
+}
+
+#[test]
+fn a_cell_that_can_lose_its_type_is_reported() {
+    let (_, options) = avro(
+        r#"{"name":"s","type":["null","string"]},{"name":"u","type":["null","string","long"]}"#,
+    );
+    assert!(run("s,u\n\"\",x\n", &options, false).notes.contains("To keep empty text"));
+    assert!(!run("s,u\n,x\n", &options, false).notes.contains("To keep empty text"));
+
+    let export = "_kafka_partition,_kafka_offset,_kafka_timestamp,_kafka_key,s,u\n0,0,now,,a,12\n";
+    assert!(run(export, &options, false).error.unwrap().contains("12 in the column u can be text"));
 }

@@ -165,7 +165,7 @@ impl TimeRules {
             // As days, 20260131 is in the year 57440. Any year counts, because 99991231 is a usual end of validity.
             return Ok(day);
         }
-        if number.has_leading_zero {
+        if number.digits.len() > 1 && number.digits.starts_with('0') {
             // Such cells are 00000000 for no date, and 010226 for a day with a short year.
             return Err(TimeError::Invalid("begins with a zero, so it is no time since 1970"));
         }
@@ -282,7 +282,8 @@ impl Moment {
 /// A number without separators of thousands.
 struct Number<'c> {
     is_negative: bool,
-    has_leading_zero: bool,
+    /// The digits of `whole` as they are written.
+    digits: &'c str,
     whole: i128,
     /// The digits after the point or comma, without zeros at their end.
     fraction: &'c str,
@@ -297,7 +298,7 @@ impl<'c> Number<'c> {
         }
         Some(Self {
             is_negative: digits.len() < whole.len(),
-            has_leading_zero: digits.len() > 1 && digits.starts_with('0'),
+            digits,
             whole: whole.parse().ok()?,
             fraction: fraction.trim_end_matches('0'),
         })
@@ -325,7 +326,7 @@ fn after(start: DateTime, nanos: i128) -> Option<DateTime> {
 }
 
 fn parse_digits(number: &Number<'_>) -> Option<DateTime> {
-    let digits = number.whole.to_string();
+    let digits = number.digits;
     if number.is_negative || !number.fraction.is_empty() || ![8, 12, 14].contains(&digits.len()) {
         return None;
     }

@@ -14,6 +14,7 @@ pub(super) struct FieldWatch {
     /// The format of its first number, if it has dates.
     date_format: Option<TimeFormat>,
     has_taken_default: bool,
+    has_lost_empty_text: bool,
 }
 
 impl FieldWatch {
@@ -38,7 +39,8 @@ impl FieldWatch {
 
     /// The warning for the first empty cell that can mean null, but gets a default.
     pub fn default_warning(&mut self, cell: &str, field: &Field, line: u64) -> Option<String> {
-        let is_first = cell.is_empty() && hides_null(field) && !self.has_taken_default;
+        let is_first =
+            cell.is_empty() && field.is_nullable && field.has_default && !self.has_taken_default;
         self.has_taken_default |= is_first;
         is_first.then(|| {
             format!(
@@ -48,11 +50,20 @@ impl FieldWatch {
             )
         })
     }
-}
 
-/// Whether the field can be null, but a value that lacks it gets something else.
-pub(super) fn hides_null(field: &Field) -> bool {
-    field.is_nullable && field.has_default
+    /// The warning for the first `""`. That is empty text for PostgreSQL, but null in files that quote each cell.
+    pub fn empty_text_warning(&mut self, field: &Field, line: u64) -> Option<String> {
+        let is_replaced = field.kind == FieldKind::Text && (field.is_nullable || field.has_default);
+        let is_first = is_replaced && !self.has_lost_empty_text;
+        self.has_lost_empty_text |= is_first;
+        is_first.then(|| {
+            format!(
+                "line {line}: \"\" in the column {} becomes null or the default of its field, as each empty cell does. \
+                 To keep empty text, load the rows as JSON.",
+                field.name
+            )
+        })
+    }
 }
 
 /// Finds the text format of PostgreSQL and MySQL, in which `a\nb` has a line break. In other files, it is a path of Windows.
@@ -60,26 +71,40 @@ pub(super) fn hides_null(field: &Field) -> bool {
 pub(super) struct EscapeWatch {
     has_database_null: bool,
     first_escape_line: Option<u64>,
+    has_warned: bool,
 }
 
 impl EscapeWatch {
-    pub fn check(&mut self, cell: &str, field: &Field, line: u64) -> Result<(), LoadError> {
+    /// Refuses backslashes in a file with `\N`. Without that proof, returns a warning for the first likely escape.
+    pub fn check(
+        &mut self,
+        cell: &str,
+        field: &Field,
+        line: u64,
+    ) -> Result<Option<String>, LoadError> {
+        const CSV_HELP: &str =
+            "Export the table as CSV, as with PostgreSQL's `(FORMAT csv, HEADER)`.";
+
         let is_binary = || field.kind == FieldKind::Bytes && cell::bytes(cell).is_some();
-        if cell == DATABASE_NULL {
-            self.has_database_null = true;
-        } else if cell.contains('\\') && !is_binary() {
+        let has_backslash = cell != DATABASE_NULL && cell.contains('\\') && !is_binary();
+        self.has_database_null |= cell == DATABASE_NULL;
+        if has_backslash {
             self.first_escape_line.get_or_insert(line);
         }
 
-        let Some(line) = self.first_escape_line.filter(|_| self.has_database_null) else {
-            return Ok(());
-        };
-        let cause = format!(
-            "a backslash can be an escape of a database, because the file has {DATABASE_NULL} for null"
-        );
-        Err(LoadError::at(line, cause).help(format!(
-            "Export the table as CSV, as with PostgreSQL's `(FORMAT csv, HEADER)`. \
-             If backslashes are ordinary characters, leave the cells with {DATABASE_NULL} empty."
-        )))
+        if let Some(line) = self.first_escape_line.filter(|_| self.has_database_null) {
+            let cause = format!(
+                "a backslash can be an escape of a database, because the file has {DATABASE_NULL} for null"
+            );
+            let help = format!(
+                "{CSV_HELP} If backslashes are ordinary characters, leave the cells with {DATABASE_NULL} empty."
+            );
+            return Err(LoadError::at(line, cause).help(help));
+        }
+
+        let is_likely = || [r"\n", r"\r", r"\t", r"\\"].iter().any(|escape| cell.contains(escape));
+        let is_first = has_backslash && !self.has_warned && is_likely();
+        self.has_warned |= is_first;
+        Ok(is_first.then(|| format!("line {line}: backslashes stay as they are, also if they are the escapes of a database. {CSV_HELP}")))
     }
 }
