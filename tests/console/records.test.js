@@ -14,7 +14,10 @@ let cluster;
 let browser;
 
 before(async () => {
-  const topics = ["people:2", "counts:6", "changes:1", "dead:1", "jobs:1", `${LONG_NAME}:1`].flatMap((topic) => ["--topic", topic]);
+  const topics = ["people:2", "counts:6", "changes:1", "dead:1", "jobs:1", `${LONG_NAME}:1`].flatMap((topic) => [
+    "--topic",
+    topic,
+  ]);
   [cluster, browser] = await Promise.all([Cluster.start(["--port", "0", ...topics], 1), launch()]);
 });
 after(async () => {
@@ -96,7 +99,10 @@ test("counts are read as numbers, and their keys are deleted where kcat has put 
   await page.getByText("Produced 1 tombstone: counts-3").waitFor();
 
   await page.getByRole("button", { name: "Produce record" }).click();
-  await page.getByRole("dialog").getByLabel(/^Key(?! encoding)/).fill("bob");
+  await page
+    .getByRole("dialog")
+    .getByLabel(/^Key(?! encoding)/)
+    .fill("bob");
   await page.getByLabel("Write a tombstone").check();
   await page.getByText(/Writes 1 tombstone/).waitFor();
   await complete(page, { fields: {}, command: /counts -k bob --tombstone/, action: "Delete key", name: "tombstone" });
@@ -110,7 +116,8 @@ test("counts are read as numbers, and their keys are deleted where kcat has put 
 });
 
 test("a row of Debezium shows its payload", async () => {
-  const envelope = (/** @type {object} */ payload) => JSON.stringify({ schema: { type: "struct", doc: "x".repeat(5000) }, payload });
+  const envelope = (/** @type {object} */ payload) =>
+    JSON.stringify({ schema: { type: "struct", doc: "x".repeat(5000) }, payload });
   await cluster.run(["produce", "changes", "-k", envelope({ id: 7 }), envelope({ after: { name: "Ann" }, op: "c" })]);
   const { page, errors } = await openPage(browser, cluster.url);
   await page.goto("/topics/changes/messages");

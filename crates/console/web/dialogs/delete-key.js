@@ -27,7 +27,11 @@ export function DeleteKey({ topic, record, keyText }) {
     ready: plan.value !== null,
     command: words && command("produce", topic, ...words, "--tombstone"),
     run: async () => announce(topic, await send("POST", address, body), "tombstone"),
-    children: [el("p", { class: "code first-records" }, use(Preview, { content: record.key })), el("p", null, TOMBSTONE_EFFECT), use(Consequences, plan)],
+    children: [
+      el("p", { class: "code first-records" }, use(Preview, { content: record.key })),
+      el("p", null, TOMBSTONE_EFFECT),
+      use(Consequences, plan),
+    ],
   });
 }
 

@@ -17,5 +17,8 @@ export const FORMATS = [
 
 /** The options of the equivalent command. @param {Formats} formats */
 export function formatWords({ key_format, value_format }) {
-  return [...(key_format ? ["--key-format", key_format] : []), ...(value_format ? ["--value-format", value_format] : [])];
+  return [
+    ...(key_format ? ["--key-format", key_format] : []),
+    ...(value_format ? ["--value-format", value_format] : []),
+  ];
 }

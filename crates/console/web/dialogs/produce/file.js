@@ -68,7 +68,8 @@ export function useFile() {
         change: setEncodingText,
         input: { placeholder: "UTF-8" },
       }),
-    input === "csv" && use(Select, { label: "Decimal mark", value: markText, options: DECIMAL_MARKS, change: setMarkText }),
+    input === "csv" &&
+      use(Select, { label: "Decimal mark", value: markText, options: DECIMAL_MARKS, change: setMarkText }),
     input === "csv" &&
       use(Field, {
         label: "Skipped columns",
