@@ -138,7 +138,14 @@ impl<'d> Tombstones<'d> {
         };
         tombstones.method = tombstones.choose_method().await?;
         if let Some(decoder) = decoder.filter(|_| tombstones.method == Method::SearchOnly) {
-            tombstones.versions = KeyVersions::load(decoder.registry(), partitions.topic()).await;
+            match KeyVersions::load(decoder.registry(), partitions.topic()).await {
+                Ok(versions) => tombstones.versions = versions,
+                // Keys in an envelope need no registry, so this is no reason to stop.
+                Err(cause) => tombstones.warnings.push(format!(
+                    "if a schema has added defaults to a key of {}, that key stays: {cause}.",
+                    partitions.topic()
+                )),
+            }
         }
         Ok(tombstones)
     }

@@ -13,16 +13,16 @@ const VERSIONS_MAX: usize = 50;
 pub(super) struct KeyVersions(Vec<(Encoder, i32)>);
 
 impl KeyVersions {
-    /// Leaves out what the registry does not give. The search reports a failed registry at the first key that needs it.
-    pub async fn load(registry: &Registry, topic: &str) -> Self {
+    /// The error is the cause for which a version is not available.
+    pub async fn load(registry: &Registry, topic: &str) -> Result<Self, String> {
         let subject = Part::Key.subject(topic);
-        let numbers = registry.versions(&subject, true).await.unwrap_or_default();
+        let numbers = registry.versions(&subject, true).await.map_err(|error| error.to_string())?;
 
         let mut versions = Vec::new();
         for number in numbers.into_iter().rev().take(VERSIONS_MAX) {
-            versions.extend(load_version(registry, &subject, number).await);
+            versions.push(load_version(registry, &subject, number).await?);
         }
-        Self(versions)
+        Ok(Self(versions))
     }
 
     /// The bytes of a key in each version that its JSON fits.
@@ -38,8 +38,17 @@ impl KeyVersions {
     }
 }
 
-async fn load_version(registry: &Registry, subject: &str, number: i32) -> Option<(Encoder, i32)> {
-    let body = registry.version(subject, Version::Number(number)).await.ok()?;
-    let encoder = Encoder::new(registry.load(&body).await.ok()?, None).ok()?;
-    Some((encoder, body.id?))
+async fn load_version(
+    registry: &Registry,
+    subject: &str,
+    number: i32,
+) -> Result<(Encoder, i32), String> {
+    let body = registry
+        .version(subject, Version::Number(number))
+        .await
+        .map_err(|error| error.to_string())?;
+    let schema = registry.load(&body).await.map_err(|error| error.to_string())?;
+    let encoder = Encoder::new(schema, None).map_err(|error| error.to_string())?;
+    let id = body.id.ok_or_else(|| format!("version {number} of {subject} has no ID"))?;
+    Ok((encoder, id))
 }

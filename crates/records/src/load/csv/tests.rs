@@ -330,6 +330,7 @@ const DEBEZIUM: &str = r#"{"type":"long","connect.name":"io.debezium.time.MicroT
 fn a_time_is_the_one_that_the_file_means() {
     for (avro_type, cell, format, zone, expected) in [
         (DATE, "20260131", "", "", "2026-01-31"),
+        (DATE, "0\n2;2026-01-31", "unix-days", "", "1970-01-01"),
         (DATE, "00010101", "", "", "0001-01-01"),
         (DATE, "99991231", "", "", "9999-12-31"),
         (DATE, "20484", "", "", "2026-01-31"),
@@ -360,6 +361,8 @@ fn a_doubtful_time_is_refused_with_the_option_that_decides() {
         (DATE, "46053", "", "With `--time-format t=excel`, it is 2026-01-31."),
         (DATE, "20260231", "", "`--time-format t=unix-days` takes it"),
         (DATE, "00000000", "", "begins with a zero"),
+        (DATE, "0\n2;2026-01-31", "", "`--time-format t=unix-days`, 0 is the start"),
+        (MILLIS, "2026-01-31T10:00:00Z\n2;0", "", "line 3: the column t has written dates, and 0"),
         (DATE, "010226", "", "begins with a zero"),
         (DATE, "20260131\n2;0", "", "line 3: the column t has dates such as 20260131, and other"),
         (DATE, "46053.5", "excel", "has a time of day"),

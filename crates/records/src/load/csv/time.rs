@@ -336,6 +336,11 @@ fn parse_digits(number: &Number<'_>) -> Option<DateTime> {
     Some(date.to_datetime(Time::new(pair(8)?, pair(10)?, pair(12)?, 0).ok()?))
 }
 
+/// Whether a cell begins as `2026-01-31` does.
+pub(super) fn is_written(cell: &str) -> bool {
+    matches!(cell.as_bytes(), [_, _, _, _, b'-', _, _, b'-', ..])
+}
+
 fn parse_written(cell: &str) -> Option<Moment> {
     let parts = WRITTEN.as_ref().ok()?.captures(cell)?;
     let part = |index: usize| parts.get(index).map(|found| found.as_str());

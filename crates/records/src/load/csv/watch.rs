@@ -1,10 +1,11 @@
 //! Cells that are valid for their field, but whose meaning the other rows of the file put in doubt.
 
+use chronik_admin::command_line::quote;
 use chronik_schema::fields::{Field, FieldKind};
 
 use super::{
     cell::{self, DATABASE_NULL},
-    time::{TimeFormat, TimeRules},
+    time::{self, TimeFormat, TimeRules},
 };
 use crate::load::LoadError;
 
@@ -13,6 +14,8 @@ use crate::load::LoadError;
 pub(super) struct FieldWatch {
     /// The format of its first number, if it has dates.
     date_format: Option<TimeFormat>,
+    has_zero: bool,
+    has_written_time: bool,
     has_taken_default: bool,
     has_lost_empty_text: bool,
 }
@@ -27,6 +30,10 @@ impl FieldWatch {
         line: u64,
     ) -> Result<(), LoadError> {
         let FieldKind::Time(time) = field.kind else { return Ok(()) };
+        if times.format.is_none() {
+            self.check_zero(cell.trim(), &field.name, TimeFormat::of_unit(time.unit), line)?;
+        }
+
         let Some(format) = times.guessed_format(cell.trim(), time) else { return Ok(()) };
         if *self.date_format.get_or_insert(format) == format {
             return Ok(());
@@ -35,6 +42,29 @@ impl FieldWatch {
         let cause =
             format!("the column {} has dates such as 20260131, and other numbers", field.name);
         Err(LoadError::at(line, cause).help("Leave a cell empty if it has no date."))
+    }
+
+    /// Refuses `0` beside `2026-01-31`. It is more likely a missing time than the start of 1970.
+    fn check_zero(
+        &mut self,
+        cell: &str,
+        column: &str,
+        raw: TimeFormat,
+        line: u64,
+    ) -> Result<(), LoadError> {
+        self.has_zero |= cell == "0";
+        self.has_written_time = self.has_written_time || time::is_written(cell);
+        if !(self.has_zero && self.has_written_time) {
+            return Ok(());
+        }
+
+        let cause =
+            format!("the column {column} has written dates, and 0, which can stand for no date");
+        let option = quote(&format!("{column}={}", raw.name()));
+        let help = format!(
+            "Leave a cell empty if it has no date. With `--time-format {option}`, 0 is the start of 1970."
+        );
+        Err(LoadError::at(line, cause).help(help))
     }
 
     /// The warning for the first empty cell that can mean null, but gets a default.
