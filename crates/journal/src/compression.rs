@@ -192,7 +192,8 @@ mod tests {
             batch: Bytes::copy_from_slice(&batch),
             crc: None,
         };
-        let (random, zeros) = (append(Rng::from_seed(1).bytes()), append([0; 4_096]));
+        let random = append(Rng::from_seed(1).bytes());
+        let zeros = append([0; 4_096]);
         let compressor = Compressor::default();
         let mut tried = 0;
         for _ in 0..10_000 {

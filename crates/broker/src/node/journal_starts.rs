@@ -46,8 +46,10 @@ pub(super) fn check_copy(
     // The original is first, because both can be names of a journal that is being written.
     let original_end = chronik_journal::last_group(disk, original)?;
     if chronik_journal::last_group(disk, copy)? < original_end {
-        let (copy, original) = (copy.to_owned(), original.to_owned());
-        return Err(IdentityError::EarlyJournalCopy { copy, original });
+        return Err(IdentityError::EarlyJournalCopy {
+            copy: copy.to_owned(),
+            original: original.to_owned(),
+        });
     }
     Ok(())
 }

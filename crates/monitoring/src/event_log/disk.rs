@@ -27,7 +27,8 @@ impl DiskWatch {
         let options = &monitoring.core.options;
         let stats = monitoring.core.storage.stats();
         let stats_before = std::mem::replace(&mut self.stats, stats);
-        let (journal, before) = (stats.journal, stats_before.journal);
+        let journal = stats.journal;
+        let before = stats_before.journal;
 
         let writes = journal.write_times.since(&before.write_times);
         let syncs = journal.sync_times.since(&before.sync_times);
