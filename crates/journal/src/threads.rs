@@ -1,12 +1,13 @@
 //! Journal threads on a real machine: one builds groups, some write them to a slow disk, one prepares files.
 
+use std::collections::VecDeque;
 use std::io;
-use std::sync::{Arc, mpsc};
+use std::sync::Arc;
 use std::task::{Wake, Waker};
 use std::thread::{self, Thread};
 use std::time::Duration;
 
-use parking_lot::Mutex;
+use parking_lot::{Condvar, Mutex};
 
 use crate::group_write::GroupWrite;
 use crate::open::OpenedJournal;
@@ -22,6 +23,44 @@ struct ThreadWaker(Thread);
 impl Wake for ThreadWaker {
     fn wake(self: Arc<Self>) {
         self.0.unpark();
+    }
+}
+
+/// The groups that wait for a worker. Workers that shared the receiver of a channel would wait for its lock, so each
+/// group would wake two of them.
+#[derive(Default)]
+struct WriteQueue {
+    state: Mutex<QueuedWrites>,
+    changed: Condvar,
+}
+
+#[derive(Default)]
+struct QueuedWrites {
+    writes: VecDeque<GroupWrite>,
+    is_closed: bool,
+}
+
+impl WriteQueue {
+    fn push(&self, write: GroupWrite) {
+        self.state.lock().writes.push_back(write);
+        self.changed.notify_one();
+    }
+
+    /// Waits for a group. `None` when the queue is closed and empty.
+    fn pop(&self) -> Option<GroupWrite> {
+        let mut state = self.state.lock();
+        self.changed.wait_while(&mut state, |state| state.writes.is_empty() && !state.is_closed);
+        state.writes.pop_front()
+    }
+}
+
+/// Ends the workers, also if the journal's thread panics.
+struct CloseOnDrop<'q>(&'q WriteQueue);
+
+impl Drop for CloseOnDrop<'_> {
+    fn drop(&mut self) {
+        self.0.state.lock().is_closed = true;
+        self.0.changed.notify_all();
     }
 }
 
@@ -57,19 +96,19 @@ impl OpenedJournal {
 /// Runs groups itself while the disk is fast, because passing one to another thread costs two wake-ups.
 fn run(writer: JournalWriter) {
     let shared = Arc::clone(&writer.shared);
-    let (writer, own) = (Mutex::new(writer), thread::current());
-    let (sender, receiver) = mpsc::channel::<GroupWrite>();
-    let receiver = Mutex::new(receiver);
+    let writer = Mutex::new(writer);
+    let own = thread::current();
+    let queue = WriteQueue::default();
     let work = || {
-        for mut write in std::iter::from_fn(|| receiver.lock().recv().ok()) {
+        while let Some(mut write) = queue.pop() {
             write.run();
             writer.lock().finish(write);
             own.unpark();
         }
     };
     thread::scope(|scope| {
-        // The workers end when the sender is dropped.
-        let (sender, mut workers) = (sender, 0);
+        let _close = CloseOnDrop(&queue);
+        let mut workers = 0;
         loop {
             let (next, is_slow, in_flight) = {
                 let mut writer = writer.lock();
@@ -82,8 +121,7 @@ fn run(writer: JournalWriter) {
                         workers += usize::from(builder.spawn_scoped(scope, work).is_ok());
                     }
                     if is_slow && workers >= in_flight {
-                        // Cannot fail: the receiver outlives this loop.
-                        let _ = sender.send(write);
+                        queue.push(write);
                     } else {
                         write.run();
                         writer.lock().finish(write);
