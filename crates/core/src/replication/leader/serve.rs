@@ -28,9 +28,11 @@ use crate::replication::leader::{push, subscribe};
 
 /// The maximum number of bytes in flight on one stream to a follower.
 const WINDOW_MAX: u64 = 64 << 20;
-/// The delay of a high watermark, so that it can be sent with the next records. Without it, a partition
-/// that is written one record at a time would need an extra message for each record.
-const WATERMARK_DELAY: Duration = Duration::from_millis(2);
+/// The delay of a high watermark, so that it can be sent with the next records, or with those of other partitions.
+/// Without it, a partition that is written one record at a time would need an extra message for each record.
+const WATERMARK_DELAY: Duration = Duration::from_millis(20);
+/// The same if consumers read from followers, because they wait for that message.
+const WATERMARK_DELAY_WITH_READERS: Duration = Duration::from_millis(2);
 /// The maximum number of subscription responses in one message.
 const RESPONSES_MAX: usize = 4_096;
 
@@ -243,8 +245,13 @@ fn due_watermarks(
         *due = None;
         return None;
     }
+
+    let delay = match core.options.cluster.rack_aware_fetch {
+        true => WATERMARK_DELAY_WITH_READERS,
+        false => WATERMARK_DELAY,
+    };
     let now = core.now();
-    if now < *due.get_or_insert(now.after(WATERMARK_DELAY)) {
+    if now < *due.get_or_insert(now.after(delay)) {
         return None;
     }
     *due = None;
