@@ -144,6 +144,7 @@ const ALLOWED: &[(&str, &[&str])] = &[
         "features",
         &[
             "core",
+            "replication",
             "coordinator-runtime",
             "table",
             "tier",

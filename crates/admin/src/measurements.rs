@@ -17,6 +17,8 @@ pub struct Latency {
     pub disks: Vec<DiskTimes>,
     /// The nodes that do not respond.
     pub missing: Vec<i32>,
+    /// The nodes that have replicated records through the object store in that time.
+    pub store_replication_nodes: Vec<i32>,
 }
 
 /// The milliseconds that the disk of a node needed in the last ten seconds; `null` if nothing was written.

@@ -163,6 +163,8 @@ pub struct Probe {
     pub url: String,
     /// The operations that have failed.
     pub failures: Vec<ProbeFailure>,
+    /// The folder of the replication objects, if the store would keep them after their deletion.
+    pub kept_folder: Option<String>,
 }
 
 /// An operation of a probe has failed.
@@ -498,7 +500,11 @@ pub async fn probe(client: &Client, broker: i32) -> Result<Probe> {
                 lacks_credentials: probe.lacks_credentials,
             })
         });
-        Probe { url: response.url.to_string(), failures: failures.collect() }
+        Probe {
+            url: response.url.to_string(),
+            failures: failures.collect(),
+            kept_folder: Some(response.kept_folder.to_string()).filter(|folder| !folder.is_empty()),
+        }
     };
     describe(&client.broker(broker).await?, &request, WAIT, read).await
 }

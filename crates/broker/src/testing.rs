@@ -201,6 +201,7 @@ struct Running {
     peers: Peers,
     listening: JoinHandle<()>,
     close_listener: Arc<Notify>,
+    registry: prometheus_client::registry::Registry,
 }
 
 impl Cluster {
@@ -396,7 +397,7 @@ impl Cluster {
         let incarnation = self.controller.image().broker(id).unwrap().incarnation;
         let response = self.controller.handle(Request::UnregisterBroker(id));
         assert!(matches!(response, Response::UnregisterBroker(Ok(_))), "{response:?}");
-        register(&self.controller, id, incarnation);
+        register(&self.controller, &self.broker(id.0).options, incarnation);
     }
 
     /// The disk of a node.
@@ -406,6 +407,14 @@ impl Cluster {
 
     pub fn broker(&self, id: i32) -> &Arc<Broker> {
         &self.nodes.get(&id).unwrap().running.as_ref().expect("the node is running").broker
+    }
+
+    /// The metrics of a node, in the text format.
+    pub fn metrics(&self, id: i32) -> String {
+        let running = self.nodes.get(&id).unwrap().running.as_ref().expect("the node is running");
+        let mut text = String::new();
+        prometheus_client::encoding::text::encode(&mut text, &running.registry).unwrap();
+        text
     }
 
     /// Creates a topic with all partitions on `replicas`; the first one is the leader.
@@ -533,7 +542,7 @@ async fn run(
     let parts = CoreParts { storage, metadata, committed, controller: handle, metrics, stopped };
     let broker = Arc::new(Broker::new(env, (options, features), CLUSTER_ID, parts, &mut registry));
     tasks.push(tokio::spawn(update_addresses(peers.clone(), me, Arc::clone(addresses))));
-    register(controller, me, incarnation);
+    register(controller, &broker.options, incarnation);
     let epoch = controller.image().broker(me).map(|broker| broker.epoch);
     broker.controller.set_broker_epoch(epoch);
     background::spawn_flush(broker.storage.primary(), &broker.stopped);
@@ -541,7 +550,7 @@ async fn run(
     background::spawn_unregistered(&broker);
     // Replaced by `Cluster::listen`.
     let listening = tokio::spawn(async {});
-    Running { broker, stop, tasks, peers, listening, close_listener: Arc::default() }
+    Running { broker, stop, tasks, peers, listening, close_listener: Arc::default(), registry }
 }
 
 /// Updates the addresses of the other nodes, which change when a node restarts.
@@ -596,7 +605,8 @@ async fn quorum_of_one(env: &Env, storage: &Volume, options: &Options) -> Metada
     MetadataNode::start(env.clone(), storage.clone(), quorum).await.expect("a quorum of one")
 }
 
-fn register(controller: &TestController, me: BrokerId, incarnation: Uuid) {
+fn register(controller: &TestController, options: &Options, incarnation: Uuid) {
+    let me = options.node_id;
     let earlier = controller.image().broker(me).map(|broker| broker.incarnation);
     let registration = RegisterBroker {
         broker_id: me,
@@ -609,7 +619,7 @@ fn register(controller: &TestController, me: BrokerId, incarnation: Uuid) {
             security_protocol: 0,
         }],
         internal: None,
-        rack: Some(format!("rack-{me}")),
+        rack: options.rack.clone(),
         directories: vec![directory(me.0)],
         features: chronik_controller::supported_features(),
         earlier_incarnations: earlier.into_iter().collect(),

@@ -37,8 +37,8 @@ pub use table_config::{
 };
 pub use topic::{SCHEMA_FIRST_ID, SCHEMA_REGISTRY_MANAGED, is_schema_key, is_table_key};
 pub use topic_config::{
-    CleanupPolicy, InvalidTopicConfig, SubjectNameStrategy, TimestampType, TopicCompression,
-    TopicConfig, WriteCaching, validate_topic_config, validate_topic_configs,
+    CleanupPolicy, CrossRackReplication, InvalidTopicConfig, SubjectNameStrategy, TimestampType,
+    TopicCompression, TopicConfig, WriteCaching, validate_topic_config, validate_topic_configs,
 };
 pub use types::{Check, ConfigKey, ConfigType, DynamicScope, Synonym};
 pub use validate::{

@@ -128,6 +128,8 @@ topic_table! {
         "Allow the election of a replica that is not in sync when no in-sync replica is available; records can be lost.";
     "write.caching": String = Some("false"), OneOfIgnoringCase(&["false", "true", "all"]), ["write.caching" SAME],
         "Acknowledge records before they are on disk: on the leader (true), or on all replicas as Kafka does (all). A crash can then lose acknowledged records.";
+    "cross.rack.replication": String = Some("direct"), OneOf(&["direct", "store"]), ["cross.rack.replication" SAME],
+        "How records reach in-sync followers in other racks: directly, or through the object store. The store avoids the cost of traffic between availability zones, and delays acks=all and consumers by about 300 ms.";
     "deletion.protection": Bool = Some("false"), Any, ["deletion.protection" SAME],
         "Whether the deletion of the topic is refused. Chronik's tools also refuse to trim it.";
     "confluent.key.schema.validation": Bool = Some("false"), Any, [],

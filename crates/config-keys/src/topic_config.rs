@@ -189,6 +189,30 @@ impl WriteCaching {
     }
 }
 
+/// How records reach the in-sync followers in other racks.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum CrossRackReplication {
+    /// Over the connections between the nodes.
+    Direct,
+    /// Through the object store.
+    Store,
+}
+
+impl CrossRackReplication {
+    /// The key, for topics and for brokers.
+    pub const KEY: &str = "cross.rack.replication";
+
+    /// The value that `configs` set, if they have the key. An invalid one counts as the default.
+    #[must_use]
+    pub fn set_in(configs: &ConfigMap) -> Option<Self> {
+        configs.get(Self::KEY).map(|value| Self::of(value))
+    }
+
+    fn of(value: &str) -> Self {
+        if value.trim() == "store" { Self::Store } else { Self::Direct }
+    }
+}
+
 /// The kind of record timestamps.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum TimestampType {
@@ -219,6 +243,7 @@ pub struct TopicConfig {
     pub confluent_key_subject_name_strategy: SubjectNameStrategy,
     pub confluent_value_schema_validation: bool,
     pub confluent_value_subject_name_strategy: SubjectNameStrategy,
+    pub cross_rack_replication: CrossRackReplication,
     pub delete_retention_ms: i64,
     pub errors_deadletterqueue_group_enable: bool,
     pub file_delete_delay_ms: i64,
@@ -276,6 +301,7 @@ impl TopicConfig {
             confluent_value_schema_validation: read.flag("confluent.value.schema.validation"),
             confluent_value_subject_name_strategy: read
                 .strategy("confluent.value.subject.name.strategy"),
+            cross_rack_replication: CrossRackReplication::of(&read.text(CrossRackReplication::KEY)),
             delete_retention_ms: read.number("delete.retention.ms"),
             errors_deadletterqueue_group_enable: read.flag("errors.deadletterqueue.group.enable"),
             file_delete_delay_ms: read.number("file.delete.delay.ms"),

@@ -19,7 +19,7 @@ use crate::internal_topics::is_internal;
 use crate::options::Options;
 use crate::partition_change::ELR_FEATURE;
 use crate::topic_name::validate_topic_name;
-use crate::{deletions, schema_topic};
+use crate::{cross_rack, deletions, schema_topic};
 
 const COPY_HEADERS: &str = "errors.deadletterqueue.copy.headers.enable";
 
@@ -36,6 +36,7 @@ pub(crate) fn check_configs(
     configs: &ConfigMap,
 ) -> Result<(), ApiError> {
     deletions::check_protection_level(image, resource, configs)?;
+    cross_rack::check_configs(options, image, resource, configs)?;
 
     let changed = || {
         let (stored, mut changed) = (image.configs(resource), configs.clone());

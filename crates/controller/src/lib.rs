@@ -57,6 +57,7 @@ mod balance;
 mod broker_lifecycle;
 mod config_rules;
 mod controller;
+mod cross_rack;
 mod deletions;
 mod disk_faults;
 mod durability;

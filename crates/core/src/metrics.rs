@@ -1,6 +1,7 @@
 //! The counters of the core, and the encoding of series. All names have the prefix `chronik_`.
 
 pub(crate) mod cluster;
+pub mod racks;
 pub mod series;
 pub mod traffic;
 
@@ -15,6 +16,7 @@ use prometheus_client::registry::Registry;
 
 use crate::Core;
 use crate::metrics::cluster::ClusterMetrics;
+use crate::metrics::racks::RackTraffic;
 use crate::metrics::traffic::TrafficCounters;
 use crate::partition::Partition;
 use crate::replication::quota::{FOLLOWER_KEY, LEADER_KEY};
@@ -31,6 +33,7 @@ type ByKey = Family<[(&'static str, &'static str); 1], Counter>;
 pub struct CoreMetrics {
     pub cluster: ClusterMetrics,
     pub traffic: TrafficCounters,
+    pub racks: RackTraffic,
     throttled: ByKey,
     refusals: ByKey,
     refusal_log: LogLimit,
@@ -62,6 +65,7 @@ impl CoreMetrics {
         Self {
             cluster,
             traffic: TrafficCounters::default(),
+            racks: RackTraffic::register(registry),
             throttled,
             refusals,
             refusal_log: LogLimit::default(),

@@ -8,8 +8,8 @@
 //!                               serve, push ═══════ live stream, catch-up stream ═════════════╛
 //! ```
 //!
-//! The follower opens both streams: the live stream for new records, the catch-up stream for records
-//! that it missed.
+//! The follower opens the streams: the live stream for new records, the catch-up stream for records
+//! that it missed. With a rack and an object store, it also opens a store stream (`store_route`).
 //!
 //! **Invariants**
 //! - The cost of a change is proportional to the number of changed partitions. All partitions are
@@ -28,6 +28,7 @@ pub mod follower;
 pub mod leader;
 pub(crate) mod log_position;
 pub(crate) mod quota;
+pub mod store_route;
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
@@ -42,7 +43,8 @@ use tokio::task::coop::consume_budget;
 
 use crate::replication::follower::LeaderLinks;
 use crate::replication::leader::leader_partition::LeaderPartition;
-use crate::replication::leader::{LeaderRuntime, alter_partition, idle_partitions};
+use crate::replication::leader::{LeaderRuntime, alter_partition, idle_partitions, store_rounds};
+use crate::replication::store_route::StoreRoute;
 use crate::{Core, mutations};
 
 pub use crate::replication::leader::serve::serve;
@@ -51,6 +53,7 @@ pub use crate::replication::leader::serve::serve;
 pub struct Replication {
     pub leader: Arc<LeaderRuntime>,
     pub links: LeaderLinks,
+    pub store: StoreRoute,
 }
 
 impl Replication {
@@ -64,12 +67,18 @@ impl Replication {
         Self {
             leader: Arc::new(LeaderRuntime::new(me, replica_lag_time_max, clock)),
             links: LeaderLinks::new(me, peers, stopped),
+            store: StoreRoute::default(),
         }
     }
 
     /// Runs the tasks of the leader side for as long as the broker runs.
     pub async fn run(core: Arc<Core>) {
-        tokio::join!(check_lag(&core), alter_partition::run(&core), idle_partitions::run(&core));
+        tokio::join!(
+            check_lag(&core),
+            alter_partition::run(&core),
+            idle_partitions::run(&core),
+            store_rounds::run(&core)
+        );
     }
 
     /// Retries the subscriptions that wait for the committed image, once it has caught up after a start:

@@ -16,6 +16,8 @@ mod directory;
 mod location;
 #[cfg(not(chronik_sim))]
 mod real;
+#[cfg(not(chronik_sim))]
+mod versioning;
 
 mod sim;
 
@@ -66,6 +68,9 @@ pub struct ObjectInfo {
     pub bytes: u64,
     /// The time of the write by the clock of the store, which can round it down to a second. `None` if it is unknown.
     pub modified: Option<Timestamp>,
+    /// Whether the store would keep it after its deletion: the bucket has versioning, and no lifecycle rule lets this
+    /// object expire. Only S3 tells this.
+    pub outlives_deletion: bool,
 }
 
 /// A part of a listing.

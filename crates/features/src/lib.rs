@@ -21,6 +21,7 @@ pub mod registry;
 pub mod repair;
 pub mod sessions;
 pub mod store;
+pub mod store_replication;
 pub mod tables;
 pub mod tier;
 
@@ -35,6 +36,7 @@ use crate::registry::Registry;
 use crate::repair::Repairs;
 use crate::sessions::Sessions;
 use crate::store::{Store, StoreOptions};
+use crate::store_replication::StoreReplication;
 use crate::tables::{TableOptions, Tables};
 use crate::tier::{Tier, TierOptions};
 
@@ -56,6 +58,7 @@ pub struct Features {
     pub tier: Arc<Tier>,
     pub tables: Arc<Tables>,
     pub sessions: Arc<Sessions>,
+    pub store_replication: Arc<StoreReplication>,
 }
 
 impl Features {
@@ -77,6 +80,7 @@ impl Features {
         let tier = Arc::new(Tier::new(coordinators, &store, &registry, options.tier));
         let tables = Arc::new(Tables::new(core, &store, &registry, options.tables));
         let sessions = Arc::new(Sessions::new(core));
+        let store_replication = Arc::new(StoreReplication::new(core, &store));
 
         // The tier follows the mirrors, so that the write mode of a restore replaces that of a mirror.
         core.features.set(&[
@@ -87,7 +91,18 @@ impl Features {
             Arc::clone(&tier) as _,
             Arc::clone(&tables) as _,
             Arc::clone(&sessions) as _,
+            Arc::clone(&store_replication) as _,
         ]);
-        Self { store, repairs, registry, queues, mirrors, tier, tables, sessions }
+        Self {
+            store,
+            repairs,
+            registry,
+            queues,
+            mirrors,
+            tier,
+            tables,
+            sessions,
+            store_replication,
+        }
     }
 }

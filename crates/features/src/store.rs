@@ -213,6 +213,11 @@ impl Store {
         self.inner.is_some() && self.is_open.load(Ordering::Acquire)
     }
 
+    /// The store itself, for requests that must share no limits and no failures with those of the tier.
+    pub(crate) fn backend(&self) -> Option<Arc<dyn ObjectStore>> {
+        self.inner.clone().filter(|_| self.exists())
+    }
+
     fn lane(&self, operation: Operation) -> &Lane {
         let [put, get, list, delete] = &self.lanes;
         match operation {

@@ -2,7 +2,7 @@
 
 use crate::Monitoring;
 use crate::metrics::clients::ClientReport;
-use crate::metrics::recent_requests::Latency;
+use crate::metrics::recent_requests::{Latency, PERIOD};
 
 /// The traffic of the clients of a node.
 #[derive(Clone, Debug)]
@@ -35,6 +35,9 @@ impl Monitoring {
         let now = self.core.now();
         let mut latency = self.metrics.phases.recent.summary(now, self.core.options.node_id.0);
         latency.disks.push(self.metrics.disk_times.lock().clone());
+        if self.core.replication.store.last_upload().is_some_and(|at| now.since(at) < PERIOD) {
+            latency.store_replication_nodes.push(self.core.options.node_id.0);
+        }
         latency
     }
 

@@ -16,7 +16,7 @@ chronik_core::messages! {
     struct ReadPosition { 1 = topic_id, 2 = partition, 3 = offset, 4 = needs_time }
     struct Unread { 1 = end, 2 = time_ms, 3 = has_no_records, 4 = start }
     struct DiskTimes { 1 = node, 2 = sync_ms, 3 = sync_p99_ms, 4 = write_p99_ms, 5 = needs_journal_volume }
-    struct Latency { 1 = apis, 2 = slowest, 3 = disks }
+    struct Latency { 1 = apis, 2 = slowest, 3 = disks, 4 = store_replication_nodes }
     struct ApiLatency { 1 = api, 2 = requests, 3 = phases }
     struct SlowRequest { 1 = node, 2 = time, 3 = api, 4 = client_id, 5 = topic, 6 = phases }
     struct TrafficReport {
@@ -34,7 +34,7 @@ chronik_core::layouts! {
     struct ReadPosition { topic_id, partition, offset, needs_time }
     struct Unread { end, time_ms, has_no_records; start }
     struct DiskTimes { node, sync_ms, sync_p99_ms, write_p99_ms; needs_journal_volume }
-    struct Latency { apis, slowest, disks }
+    struct Latency { apis, slowest, disks; store_replication_nodes }
     struct ApiLatency { api, requests, phases }
     struct SlowRequest { node, time, api, client_id, topic, phases }
     struct TrafficReport { node, seconds, produced_bytes, fetched_bytes, produce_micros }

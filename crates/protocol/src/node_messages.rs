@@ -200,5 +200,9 @@ kinds! {
         THROTTLE_REQUEST = 0x030B,
         /// The response to [`THROTTLE_REQUEST`].
         THROTTLE_GRANT = 0x030C,
+        /// Records whose batches are in an object of the store.
+        STORED_DATA = 0x030D,
+        /// Whether the follower can read objects of the store.
+        READS_STORE = 0x030E,
     }
 }

@@ -13,12 +13,16 @@ use chronik_protocol::node_messages::replication as kind;
 use chronik_types::{BrokerEpoch, ErrorCode, LeaderEpoch, Offset, Purged, TopicPartition};
 
 use crate::divergence::LogPosition;
+use crate::store::ObjectRange;
 use crate::subscription::SubscriptionId;
 
 pub use crate::wire::DecodeError;
 
 /// The version of the protocol between nodes from which a leader requests credit for throttled replicas.
 pub const THROTTLE_CREDIT_VERSION: u32 = 14;
+
+/// The version of the protocol between nodes from which a follower can open a [`StreamKind::Store`].
+pub const STORE_STREAM_VERSION: u32 = 14;
 
 /// The kind of a message.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -38,6 +42,8 @@ pub enum MessageKind {
     Pause = kind::PAUSE,
     ThrottleRequest = kind::THROTTLE_REQUEST,
     ThrottleGrant = kind::THROTTLE_GRANT,
+    StoredData = kind::STORED_DATA,
+    ReadsStore = kind::READS_STORE,
 }
 
 impl MessageKind {
@@ -58,6 +64,8 @@ impl MessageKind {
             Self::Pause,
             Self::ThrottleRequest,
             Self::ThrottleGrant,
+            Self::StoredData,
+            Self::ReadsStore,
         ];
         kinds.into_iter().find(|kind| *kind as u16 == number)
     }
@@ -80,6 +88,8 @@ pub enum ToLeader {
     Pause(Vec<PartitionPause>),
     /// The response to [`ToFollower::ThrottleRequest`].
     ThrottleGrant(ThrottleGrant),
+    /// Whether the follower can read replication objects now. Until its first such message, it cannot.
+    ReadsStore(bool),
 }
 
 /// A message from a leader to a follower.
@@ -97,6 +107,8 @@ pub enum ToFollower {
     Ended(Vec<EndedSubscription>),
     /// Requests credit for the replicas with this throttle that are not in sync. From [`THROTTLE_CREDIT_VERSION`] on.
     ThrottleRequest(FollowerThrottle),
+    /// Records whose payload is a range of a replication object. Only on a [`StreamKind::Store`].
+    StoredData(DataHeader, ObjectRange),
 }
 
 /// Opens a stream.
@@ -106,7 +118,7 @@ pub struct OpenRequest {
     pub stream: StreamKind,
     /// The broker epoch of the follower.
     pub broker_epoch: BrokerEpoch,
-    /// A random ID, the same for both streams of a session.
+    /// A random ID, the same for all streams of a session.
     pub session: u64,
     /// The bytes of records that may be in flight on this stream.
     pub window: u64,
@@ -119,6 +131,8 @@ pub enum StreamKind {
     Live,
     /// Carries the records that a follower missed, read from segments.
     CatchUp,
+    /// Carries the new records that go through the object store, so that other records do not wait for the store.
+    Store,
 }
 
 /// Accepts a stream.
@@ -292,6 +306,12 @@ pub struct EndedSubscription {
 }
 
 impl DataHeader {
+    /// The size of the payload.
+    #[must_use]
+    pub fn payload_bytes(&self) -> u64 {
+        self.parts.iter().map(|part| u64::from(part.bytes)).sum()
+    }
+
     /// Splits the payload into the batches of each part.
     ///
     /// # Errors

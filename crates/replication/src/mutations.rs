@@ -4,6 +4,8 @@
 pub(crate) use chronik_types::mutations::{enable, is_enabled};
 
 chronik_types::define_mutations! {
+    /// A follower appends what it has downloaded without comparing its checksum.
+    skip_object_checksum;
     /// The leader counts acknowledgements of earlier subscriptions.
     count_stale_acknowledgements;
     /// The high watermark ignores a replica whose addition to the in-sync set is proposed.

@@ -1,6 +1,6 @@
 //! Outbox of a follower session: the subscriptions that have records or watermarks to send.
 //!
-//! A leader has one outbox for each session of a follower, for both its live and its catch-up stream. It
+//! A leader has one outbox for each session of a follower, for all its streams. It
 //! holds offsets, never record buffers. The cost is proportional to the number of changed partitions:
 //! each is in a queue at most once, and returns to the end of the queue while it has more records to
 //! send.
@@ -75,6 +75,7 @@ pub struct Outbox {
     slots: BTreeMap<TopicPartition, OutboxSlot>,
     live: VecDeque<OutboxSlot>,
     catch_up: VecDeque<OutboxSlot>,
+    store: VecDeque<OutboxSlot>,
     watermarks: VecDeque<OutboxSlot>,
 }
 
@@ -196,7 +197,8 @@ impl Outbox {
         let Some(entry) = self.entry_mut(pending.slot, pending.subscription) else { return };
         if next > entry.next {
             entry.next = next;
-            entry.watermark_queued = false;
+            // Consumers of the follower must not wait for the store a second time.
+            entry.watermark_queued &= entry.stream == StreamKind::Store;
         }
         if entry.next < end {
             self.mark_data(pending.slot, pending.subscription);
@@ -204,7 +206,7 @@ impl Outbox {
     }
 
     /// Changes the stream of a subscription: to the catch-up stream when its next records are no longer
-    /// in memory, to the live stream when they are. Nothing is sent until the follower has acknowledged
+    /// in memory, otherwise to the live or the store stream. Nothing is sent until the follower has acknowledged
     /// all sent records; `durable` is its last acknowledgement. If the change is already complete,
     /// returns the stream whose sender has to be woken.
     pub fn switch_stream(
@@ -259,6 +261,7 @@ impl Outbox {
         match stream {
             StreamKind::Live => &mut self.live,
             StreamKind::CatchUp => &mut self.catch_up,
+            StreamKind::Store => &mut self.store,
         }
     }
 

@@ -19,6 +19,7 @@ use crate::messages::{
     PartitionSubscribeResponse, PartitionUnsubscribe, PartitionWatermark, StreamKind,
     SubscribeResponse, ThrottleGrant, ToFollower, ToLeader,
 };
+use crate::store::{ObjectId, ObjectRange};
 use crate::subscription::SubscriptionId;
 
 /// The reason why a message cannot be decoded.
@@ -42,6 +43,24 @@ pub enum DecodeError {
 struct WireTopics {
     #[prost(message, repeated, tag = "1")]
     topics: Vec<WireTopic>,
+}
+
+#[derive(Clone, PartialEq, Message)]
+struct WireStoredData {
+    #[prost(message, repeated, tag = "1")]
+    topics: Vec<WireTopic>,
+    #[prost(fixed64, tag = "2")]
+    object: u64,
+    #[prost(uint32, tag = "3")]
+    start: u32,
+    #[prost(fixed32, tag = "4")]
+    checksum: u32,
+}
+
+#[derive(Clone, Copy, PartialEq, Message)]
+struct WireReadsStore {
+    #[prost(bool, tag = "1")]
+    reads_store: bool,
 }
 
 #[derive(Clone, PartialEq, Message)]
@@ -113,7 +132,7 @@ mod outcome {
 
 #[derive(Clone, Copy, PartialEq, Message)]
 struct WireOpen {
-    /// 1: live; 2: catch-up.
+    /// 1: live; 2: catch-up; 3: store.
     #[prost(uint32, tag = "1")]
     stream: u32,
     #[prost(sint64, tag = "2")]
@@ -168,6 +187,28 @@ trait WireEntry: Sized {
 }
 
 fn encode_entries<E: WireEntry>(entries: &[E]) -> Vec<u8> {
+    WireTopics { topics: to_topics(entries) }.encode_to_vec()
+}
+
+fn decode_entries<E: WireEntry>(head: &[u8]) -> Result<Vec<E>, DecodeError> {
+    from_topics(WireTopics::decode(head)?.topics)
+}
+
+fn encode_stored_data(data: &DataHeader, range: &ObjectRange) -> Vec<u8> {
+    let ObjectRange { object, start, checksum, .. } = *range;
+    WireStoredData { topics: to_topics(&data.parts), object: object.0, start, checksum }
+        .encode_to_vec()
+}
+
+fn decode_stored_data(head: &[u8]) -> Result<ToFollower, DecodeError> {
+    let WireStoredData { topics, object, start, checksum } = WireStoredData::decode(head)?;
+    let data = DataHeader { parts: from_topics(topics)? };
+    let bytes = u32::try_from(data.payload_bytes()).map_err(|_| DecodeError::Payload)?;
+    let range = ObjectRange { object: ObjectId(object), start, bytes, checksum };
+    Ok(ToFollower::StoredData(data, range))
+}
+
+fn to_topics<E: WireEntry>(entries: &[E]) -> Vec<WireTopic> {
     let mut topics: Vec<WireTopic> = Vec::new();
     let mut last = None;
     for entry in entries {
@@ -185,11 +226,10 @@ fn encode_entries<E: WireEntry>(entries: &[E]) -> Vec<u8> {
             topic.partitions.push(WirePartition { partition, ..entry.to_wire() });
         }
     }
-    WireTopics { topics }.encode_to_vec()
+    topics
 }
 
-fn decode_entries<E: WireEntry>(head: &[u8]) -> Result<Vec<E>, DecodeError> {
-    let WireTopics { topics } = WireTopics::decode(head)?;
+fn from_topics<E: WireEntry>(topics: Vec<WireTopic>) -> Result<Vec<E>, DecodeError> {
     let mut entries = Vec::with_capacity(topics.iter().map(|topic| topic.partitions.len()).sum());
     for topic in topics {
         let id = u128::from(topic.id_high) << 64 | u128::from(topic.id_low);
@@ -220,6 +260,7 @@ impl ToLeader {
                 let stream = match open.stream {
                     StreamKind::Live => 1,
                     StreamKind::CatchUp => 2,
+                    StreamKind::Store => 3,
                 };
                 let OpenRequest { broker_epoch, session, window, .. } = *open;
                 let wire = WireOpen { stream, broker_epoch: broker_epoch.0, session, window };
@@ -237,6 +278,10 @@ impl ToLeader {
                 let wire = WireThrottle { bytes, delay_millis, ..WireThrottle::of(throttle) };
                 (MessageKind::ThrottleGrant, wire.encode_to_vec())
             }
+            Self::ReadsStore(reads_store) => {
+                let wire = WireReadsStore { reads_store: *reads_store };
+                (MessageKind::ReadsStore, wire.encode_to_vec())
+            }
         }
     }
 
@@ -251,6 +296,7 @@ impl ToLeader {
                 let stream = match stream {
                     1 => StreamKind::Live,
                     2 => StreamKind::CatchUp,
+                    3 => StreamKind::Store,
                     _ => return Err(DecodeError::Unknown("stream kind")),
                 };
                 let broker_epoch = BrokerEpoch(broker_epoch);
@@ -261,6 +307,9 @@ impl ToLeader {
             Some(MessageKind::Unsubscribe) => Ok(Self::Unsubscribe(decode_entries(head)?)),
             Some(MessageKind::Credit) => Ok(Self::Credit(WireCredit::decode(head)?.bytes)),
             Some(MessageKind::Pause) => Ok(Self::Pause(decode_entries(head)?)),
+            Some(MessageKind::ReadsStore) => {
+                Ok(Self::ReadsStore(WireReadsStore::decode(head)?.reads_store))
+            }
             Some(MessageKind::ThrottleGrant) => {
                 let wire = WireThrottle::decode(head)?;
                 let WireThrottle { bytes, delay_millis, .. } = wire;
@@ -288,6 +337,9 @@ impl ToFollower {
             Self::Data(data) => (MessageKind::Data, encode_entries(&data.parts)),
             Self::Watermarks(entries) => (MessageKind::Watermarks, encode_entries(entries)),
             Self::Ended(entries) => (MessageKind::Ended, encode_entries(entries)),
+            Self::StoredData(data, range) => {
+                (MessageKind::StoredData, encode_stored_data(data, range))
+            }
             Self::ThrottleRequest(throttle) => {
                 (MessageKind::ThrottleRequest, WireThrottle::of(*throttle).encode_to_vec())
             }
@@ -308,6 +360,7 @@ impl ToFollower {
             Some(MessageKind::Data) => Ok(Self::Data(DataHeader { parts: decode_entries(head)? })),
             Some(MessageKind::Watermarks) => Ok(Self::Watermarks(decode_entries(head)?)),
             Some(MessageKind::Ended) => Ok(Self::Ended(decode_entries(head)?)),
+            Some(MessageKind::StoredData) => decode_stored_data(head),
             Some(MessageKind::ThrottleRequest) => {
                 Ok(Self::ThrottleRequest(WireThrottle::decode(head)?.throttle()))
             }

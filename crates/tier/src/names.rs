@@ -75,6 +75,12 @@ pub fn partition(cluster: Uuid, tp: TopicPartition) -> String {
     format!("{}/{}/{}", data(cluster), tp.topic_id, tp.partition)
 }
 
+/// The folder of the objects that carry records from leaders to followers. They are no part of a tier or a backup.
+#[must_use]
+pub fn replication(cluster: Uuid) -> String {
+    format!("{cluster}/replication")
+}
+
 /// The folder of the catalogs.
 #[must_use]
 pub fn catalogs(cluster: Uuid) -> String {

@@ -67,7 +67,22 @@ pub fn findings_of_latency(latency: &Latency, clients: &[ClientUsage]) -> Vec<Fi
 
     let has_busy_disk = latency.disks.iter().any(|disk| disk.write_p99 >= Some(SLOW_REQUEST_MS));
     let heavy = heaviest_client(clients).filter(|_| has_busy_disk || !delays.is_empty());
-    missing.chain(delays).chain(heavy).collect()
+    missing.chain(store_replication(latency)).chain(delays).chain(heavy).collect()
+}
+
+/// The wait for the object store, which looks like slow followers.
+fn store_replication(latency: &Latency) -> Option<Finding> {
+    let nodes: Vec<String> = latency.store_replication_nodes.iter().map(i32::to_string).collect();
+    let subject = match nodes.as_slice() {
+        [] => return None,
+        [node] => format!("Node {node} replicates"),
+        _ => format!("The nodes {} replicate", enumerate(nodes.into_iter())),
+    };
+    let text = format!(
+        "{subject} topics through the object store, so acks=all and consumers wait about 300 ms longer."
+    );
+    let evidence = "This is the price of cross.rack.replication=store. Give their producers batch.size=1048576 and linger.ms=100, and use another producer for urgent topics; see docs/cloud-cost.md#what-you-give-up.";
+    Some(Finding::new(text).evidence(evidence.to_owned()))
 }
 
 fn slow_syncs(disk: &DiskTimes) -> Option<Finding> {
@@ -179,6 +194,7 @@ mod tests {
         let phases = [("journal", 0.5), ("followers", followers), ("wait", 500.0)];
         let phases = phases.map(|(phase, time)| (phase.to_owned(), time)).into();
         Latency {
+            store_replication_nodes: Vec::new(),
             apis: vec![ApiLatency { api: "Produce".to_owned(), requests: 9, phases }],
             slowest: Vec::new(),
             disks: vec![DiskTimes {
@@ -209,6 +225,16 @@ mod tests {
             fetch_pause_ms: None,
             fetch_response_ms: None,
         }
+    }
+
+    #[test]
+    fn the_wait_for_the_store_is_named_before_the_slow_followers() {
+        let through_store =
+            Latency { store_replication_nodes: vec![1, 2], ..latency(280.0, 0.5, &[]) };
+        let findings = findings_of_latency(&through_store, &[]);
+        assert!(findings[0].text.starts_with("The nodes 1 and 2 replicate topics through"));
+        assert!(findings[0].evidence.as_ref().unwrap().contains("batch.size"));
+        assert_eq!(findings_of_latency(&latency(280.0, 0.5, &[]), &[]).len(), findings.len() - 1);
     }
 
     #[test]

@@ -6,6 +6,7 @@ use std::time::Duration;
 use chronik_controller::{Request, Response};
 use chronik_core::controller::forwarding::AuthorizedRequest;
 use chronik_core::controller::{ControllerError, RETRY_BACKOFF};
+use chronik_core::metrics::racks::TrafficKind;
 use chronik_net::Connection;
 use chronik_protocol::api::ApiKey;
 use chronik_types::Monotonic;
@@ -46,6 +47,13 @@ pub(crate) struct RequestContext {
 const AUTHORIZATION_TIMEOUT: Duration = Duration::from_secs(30);
 
 impl RequestContext {
+    /// Adds bytes of records to the traffic between racks. `rack` is that in the request, if it has one.
+    pub fn count_rack_traffic(&self, kind: TrafficKind, rack: Option<&str>, bytes: u64) {
+        let racks = &self.broker.metrics.racks;
+        let own = self.broker.options.rack.as_deref();
+        racks.count(kind, racks.of_client(own, self.connection.peer.ip(), rack), bytes);
+    }
+
     /// Sends a change to the active controller, which carries it out only if the access control entries are the same
     /// as at the authorization of this request. Otherwise a client could make changes after its rights were revoked.
     ///

@@ -179,6 +179,12 @@ fn all(g: impl Fn() -> Samples, version: u32) -> Vec<Sample> {
     if version >= 14 {
         all.extend(incomplete_leader_samples(version));
         all.extend(jobs::samples(version));
+
+        let mut latency = samples::latency(&mut g());
+        latency.disks.iter_mut().for_each(|disk| disk.needs_journal_volume = true);
+        all.push(sample(kind::LATENCY, "saturated disk", &latency, version));
+        latency.store_replication_nodes = vec![3];
+        all.push(sample(kind::LATENCY, "store replication", &latency, version));
     }
     for n in 0..REQUESTS {
         let request = samples::request(n, &mut g());

@@ -9,6 +9,7 @@
 
 mod faults;
 mod quotas;
+mod store;
 
 use std::time::Duration;
 

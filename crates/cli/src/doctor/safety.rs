@@ -1,5 +1,7 @@
 //! Checks of replicas and of settings that put records at risk.
 
+use std::collections::BTreeSet;
+
 use chronik_admin::{lookup::Unchecked, rights};
 use chronik_client::{Client, Partition, Topic, Topics};
 
@@ -13,6 +15,7 @@ use crate::{
 
 /// From this number of brokers on, records should survive the loss of one.
 const REDUNDANT_BROKERS: usize = 3;
+const RACK_SELECTOR: &str = "org.apache.kafka.common.replica.RackAwareReplicaSelector";
 
 pub(super) async fn check(
     client: &Client,
@@ -56,6 +59,17 @@ pub(super) async fn check(
     for (finding, help) in risks {
         report.warning(finding, help)?;
     }
+    let racks: BTreeSet<_> = metadata.brokers.iter().filter_map(|it| it.rack.as_deref()).collect();
+    if racks.len() > 1 && reads_only_from_leaders(&settings) {
+        let finding = format!(
+            "the brokers are in {} racks, but consumers read across racks even with client.rack",
+            racks.len()
+        );
+        let help = format!(
+            "Set replica.selector.class={RACK_SELECTOR} in the configuration file of each broker."
+        );
+        report.warning(finding, help)?;
+    }
     for finding in open_listeners(&settings) {
         report.warning(finding, "docs/security.md shows how to require a login.")?;
     }
@@ -69,6 +83,12 @@ pub(super) async fn check(
             .warning(finding, "Set admin.metrics.login.enable=true, and give Prometheus a user.")?;
     }
     Ok(())
+}
+
+/// Whether the broker has no selector. One that names Kafka's `LeaderSelector` has decided so.
+fn reads_only_from_leaders(settings: &[Setting]) -> bool {
+    let selector = settings.iter().find(|setting| setting.key == "replica.selector.class");
+    selector.is_some_and(|setting| setting.value.as_deref().unwrap_or_default().is_empty())
 }
 
 /// Whether the broker checks logins, certificates or rights.
@@ -224,6 +244,17 @@ mod tests {
         let found = open_listeners(&settings);
         let names: Vec<_> = found.iter().filter_map(|text| text.split(' ').nth(1)).collect();
         assert_eq!(names, ["OPEN", "SSL", "SASL_PLAINTEXT"]);
+    }
+
+    #[test]
+    fn only_a_missing_selector_is_reported() {
+        let selector = |value| [setting("replica.selector.class", value)];
+        let unset = [Setting { value: None, ..setting("replica.selector.class", "") }];
+        assert!(reads_only_from_leaders(&unset) && reads_only_from_leaders(&selector("")));
+        assert!(!reads_only_from_leaders(&selector(RACK_SELECTOR)));
+        assert!(!reads_only_from_leaders(&selector(
+            "org.apache.kafka.common.replica.LeaderSelector"
+        )));
     }
 
     #[test]

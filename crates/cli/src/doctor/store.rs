@@ -39,6 +39,7 @@ pub(super) async fn check(
         brokers.iter().map(|broker| broker.id).filter(|id| !down.contains(id)).collect();
     let results = join_all(ids.iter().map(|id| tier::probe(client, *id))).await;
     let has_store = results.iter().flatten().any(|probe| !probe.url.is_empty());
+    let kept = results.iter().flatten().find_map(kept_objects);
     for (id, result) in ids.into_iter().zip(results) {
         match result {
             Ok(probe) if !probe.url.is_empty() => match fault(id, &probe) {
@@ -58,6 +59,12 @@ pub(super) async fn check(
         }
     }
 
+    if let Some(finding) = kept {
+        let help =
+            "Add a lifecycle rule for this prefix; see docs/cloud-cost.md#prepare-the-bucket.";
+        report.warning(printable(finding.as_bytes()), help)?;
+    }
+
     if has_store
         && let Some(status) =
             Lookup::from(tier::status(client, None).await).or_note("the backup", unchecked)
@@ -71,6 +78,15 @@ pub(super) async fn check(
     Ok(())
 }
 
+/// The finding if old versions keep, and bill, all records that were replicated through the store.
+fn kept_objects(probe: &Probe) -> Option<String> {
+    let folder = probe.kept_folder.as_ref()?;
+    let url = probe.url.trim_end_matches('/');
+    Some(format!(
+        "the bucket has versioning, and keeps the deleted replication objects in {url}/{folder}/"
+    ))
+}
+
 /// Older nodes have no store, and other checks report unreachable brokers.
 fn is_unexpected(error: &chronik_client::Error) -> bool {
     match error.code() {
@@ -81,7 +97,7 @@ fn is_unexpected(error: &chronik_client::Error) -> bool {
 }
 
 /// What has failed, and the next step.
-fn fault(broker: i32, Probe { url, failures }: &Probe) -> Option<(String, &'static str)> {
+fn fault(broker: i32, Probe { url, failures, .. }: &Probe) -> Option<(String, &'static str)> {
     let is_directory = url.starts_with("file:");
     let denied = failures.iter().filter(|failure| failure.is_denied);
     let permissions: Vec<_> = denied
@@ -145,7 +161,7 @@ mod tests {
             is_denied: true,
             lacks_credentials: true,
         };
-        let probe = Probe { url: "s3://b".to_owned(), failures: vec![failure] };
+        let probe = Probe { url: "s3://b".to_owned(), failures: vec![failure], kept_folder: None };
         assert_eq!(fault(1, &probe).unwrap().0, "broker 1 cannot log in for s3://b: any text");
     }
 
@@ -158,7 +174,8 @@ mod tests {
                 is_denied,
                 lacks_credentials: false,
             });
-            let probe = Probe { url: url.to_owned(), failures: failures.collect() };
+            let probe =
+                Probe { url: url.to_owned(), failures: failures.collect(), kept_folder: None };
             fault(1, &probe).map(|(finding, _)| finding).unwrap_or_default()
         };
         assert_eq!(finding("s3://b", &[]), "");

@@ -128,6 +128,8 @@ broker_table! { OWN;
         "The rate at which segments are read to find damage.";
     "record.validation": String = Some("full"), OneOf(&["full", "header"]), ClusterWide,
         "Accepted for compatibility: every record of a produced batch is checked.";
+    "cross.rack.replication": String = Some("direct"), OneOf(&["direct", "store"]), ClusterWide,
+        "The default of the topic configuration cross.rack.replication. The value store needs remote.log.storage.url and broker.rack.";
     "deletion.protection": Bool = Some("false"), Any, ClusterWide,
         "The default of the topic configuration deletion.protection. Set it for the cluster, or in the files of all brokers.";
     "write.caching": String = Some("false"), OneOfIgnoringCase(&["false", "true", "all"]), ClusterWide,

@@ -15,6 +15,7 @@ use super::{Roles, resources::memory_at_most, values::Values};
 pub(super) const URL: &str = "remote.log.storage.url";
 pub(super) const ENABLE: &str = "remote.log.storage.system.enable";
 const BACKUP: &str = "remote.log.backup.enable";
+const CROSS_RACK: &str = chronik_config_keys::CrossRackReplication::KEY;
 
 /// The default store of a single node, in its primary directory.
 const DEFAULT_DIRECTORY: &str = "remote";
@@ -83,6 +84,12 @@ pub(super) fn resolve(values: &mut Values<'_>, host: &Host<'_>) -> Tier {
         }
         values.derived.insert(URL, url.clone());
         values.derived.insert(ENABLE, "true".to_owned());
+    }
+
+    if url.is_empty() && values.set_text(CROSS_RACK).is_some_and(|value| value == "store") {
+        let reason =
+            format!("store needs an object store; set {URL} on all nodes, or remove the key");
+        values.reject(CROSS_RACK, reason);
     }
 
     bucket::report_unused(values, &url);

@@ -168,6 +168,7 @@ pub(super) fn create_topic(
     check_topic_caching(update.image(), &topic.name, &configs)?;
     let resource = ConfigResource::Topic(topic.name.as_str().into());
     deletions::check_protection_level(update.image(), &resource, &configs)?;
+    crate::cross_rack::check_configs(options, update.image(), &resource, &configs)?;
     tiers::check_new_topic(update.image(), &topic.name, &configs)?;
     crate::tables::check_configs(options, update.image(), &topic.name, &configs)?;
     let new = partitions(options, update.image(), seed, topic)?;

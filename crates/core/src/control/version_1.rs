@@ -289,8 +289,11 @@ const CREATED_TOPIC_FIELDS: u8 = 4;
 impl Positional for CreatedTopic {
     fn encode(&self, out: &mut Vec<u8>) {
         let mut configs = self.configs.to_vec();
-        let is_later =
-            |key: &str| is_schema_key(key) || is_table_key(key) || key == "deletion.protection";
+        let is_later = |key: &str| {
+            is_schema_key(key)
+                || is_table_key(key)
+                || ["deletion.protection", "cross.rack.replication"].contains(&key)
+        };
         configs.retain(|config| !is_later(&config.name));
         let sizes = (self.num_partitions, self.replication_factor);
         ((CREATED_TOPIC_FIELDS, self.topic_id), (sizes, configs)).encode(out);

@@ -202,6 +202,10 @@ impl SettingsSource {
         if !may_cache {
             config.write_caching = keys::WriteCaching::Off;
         }
+        // The default of the cluster must not make each commit of an offset or a schema wait for the store.
+        if internal || config.schema_registry_managed {
+            config.cross_rack_replication = keys::CrossRackReplication::Direct;
+        }
         let dynamic = [layers.dynamic_broker, layers.dynamic_default];
         let expiration = dynamic.iter().find_map(|layer| layer.get("producer.id.expiration.ms"));
         let expiration = expiration.and_then(|text| text.trim().parse().ok());

@@ -9,6 +9,7 @@
 
 pub(crate) mod catch_up_step;
 mod committed_records;
+mod downloads;
 pub(crate) mod follower_partition;
 mod lag_signs;
 pub(crate) mod leader_stream;

@@ -9,6 +9,7 @@ pub(crate) mod lag_timers;
 pub mod leader_partition;
 pub(crate) mod push;
 pub mod serve;
+pub(crate) mod store_rounds;
 pub(crate) mod subscribe;
 mod throttles;
 
@@ -39,6 +40,8 @@ pub struct LeaderRuntime {
     pub idle_additions: IdleAdditions,
     /// Notified when the log start offset of a follower has advanced.
     pub follower_starts: Notify,
+    /// Notified when the store stream of any session may have records to send.
+    store_records: Arc<Notify>,
     /// One session per follower.
     sessions: Mutex<BTreeMap<BrokerId, Arc<FollowerSession>>>,
 }
@@ -53,6 +56,7 @@ impl LeaderRuntime {
             isr_changes: IsrChanges::default(),
             idle_additions: IdleAdditions::default(),
             follower_starts: Notify::new(),
+            store_records: Arc::default(),
             sessions: Mutex::default(),
         }
     }

@@ -15,6 +15,7 @@ use rustls::ClientConfig;
 use ureq::http::Uri;
 
 use super::real::other;
+use super::versioning::VersioningWatch;
 use super::{AwsKey, AzureCredentials, Bucket, Credentials, S3, Service, StoreError, causes};
 use crate::{Disk as _, RealDisk};
 
@@ -183,6 +184,12 @@ struct Connector(Option<Arc<ClientConfig>>);
 
 impl HttpConnector for Connector {
     fn connect(&self, options: &ClientOptions) -> object_store::Result<HttpClient> {
+        Ok(HttpClient::new(VersioningWatch(self.client(options)?)))
+    }
+}
+
+impl Connector {
+    fn client(&self, options: &ClientOptions) -> object_store::Result<HttpClient> {
         let Some(tls) = &self.0 else { return ReqwestConnector::default().connect(options) };
         let value = |key| options.get_config_value(&key).unwrap_or_default();
         let client = reqwest::Proxy::all(value(ClientConfigKey::ProxyUrl)).and_then(|proxy| {

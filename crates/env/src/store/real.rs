@@ -14,7 +14,7 @@ use tokio::task::JoinHandle;
 use super::{
     ObjectInfo, ObjectStore, Page, StoreError, StoreErrorKind, StoreFuture, StoreLocation,
 };
-use super::{bucket::BucketStore, directory::Directory};
+use super::{bucket::BucketStore, directory::Directory, versioning::OutlivesDeletion};
 
 /// With one thread, downloads would wait for the hash of an upload.
 const THREADS: usize = 2;
@@ -65,11 +65,15 @@ pub(super) async fn describe(
     objects: &dyn object_store::ObjectStore,
     path: &Path,
 ) -> object_store::Result<ObjectInfo> {
-    let meta = objects.get_opts(path, GetOptions::new().with_range(Some(0..1_u64))).await?.meta;
+    let response = objects.get_opts(path, GetOptions::new().with_range(Some(0..1_u64))).await?;
 
     // A response without the time gives 0, and so do some tools that copy files.
-    let millis = meta.last_modified.timestamp_millis();
-    Ok(ObjectInfo { bytes: meta.size, modified: (millis > 0).then_some(Timestamp(millis)) })
+    let millis = response.meta.last_modified.timestamp_millis();
+    Ok(ObjectInfo {
+        bytes: response.meta.size,
+        modified: (millis > 0).then_some(Timestamp(millis)),
+        outlives_deletion: response.extensions.get::<OutlivesDeletion>().is_some(),
+    })
 }
 
 struct OnThreads {

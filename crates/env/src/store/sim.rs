@@ -271,8 +271,11 @@ impl ObjectStore for SimStore {
     fn describe<'s>(&'s self, name: &'s str) -> StoreFuture<'s, ObjectInfo> {
         self.call(move |state| {
             let modified = state.modified.get(name).copied();
-            let info =
-                state.find(name).map(|object| ObjectInfo { bytes: object.len() as u64, modified });
+            let info = state.find(name).map(|object| ObjectInfo {
+                bytes: object.len() as u64,
+                modified,
+                outlives_deletion: false,
+            });
             info.ok_or_else(|| error(StoreErrorKind::NotFound, &format!("{name} is missing")))
         })
     }

@@ -4,6 +4,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use chronik_env::store::ObjectStore;
+use chronik_replication::store::TrafficLimits;
 use chronik_tier::Sizes;
 
 /// Options of the object store.
@@ -31,6 +32,10 @@ pub struct StoreLimits {
     /// The maximum wait of a tier for memory, so that a store that hangs does not delay its
     /// retention for long.
     pub memory_timeout: Duration,
+    /// When a leader replicates through the store.
+    pub replication: TrafficLimits,
+    /// The time between two collections of replication objects.
+    pub collection_interval: Duration,
 }
 
 impl Default for StoreLimits {
@@ -39,6 +44,8 @@ impl Default for StoreLimits {
             sizes: Sizes { object_bytes: 16 << 20, block_bytes: 1 << 20, list_len: 256 },
             object_timeout: Duration::from_secs(120),
             memory_timeout: Duration::from_secs(30),
+            replication: TrafficLimits::default(),
+            collection_interval: Duration::from_secs(30),
         }
     }
 }
@@ -49,5 +56,11 @@ impl StoreLimits {
         sizes: Sizes { object_bytes: 4 << 10, block_bytes: 512, list_len: 3 },
         object_timeout: Duration::from_secs(10),
         memory_timeout: Duration::from_secs(30),
+        replication: TrafficLimits {
+            start_bytes_per_second: 200,
+            interval: Duration::from_millis(500),
+            stop_after: Duration::from_secs(2),
+        },
+        collection_interval: Duration::from_secs(2),
     };
 }

@@ -132,6 +132,9 @@ pub async fn describe(
 
     if request.probes && has_store {
         response.probes = probe(tier).await;
+        if response.probes.iter().all(|probe| probe.error.is_none()) {
+            response.kept_folder = verify::kept_folder(tier).await.unwrap_or_default().into();
+        }
     }
     if let Some(cluster) = &request.catalogs_of {
         match list_catalogs(tier, cluster).await {

@@ -14,6 +14,8 @@ use crate::metrics::phases::{Phase, PhaseTimes};
 
 const MINUTE: Duration = Duration::from_secs(60);
 const MINUTES: usize = 10;
+/// The time that a summary covers.
+pub(crate) const PERIOD: Duration = MINUTE.saturating_mul(MINUTES as u32);
 /// Limit of the slowest requests, both of each minute and in a summary.
 const SLOWEST_MAX: usize = 100;
 
@@ -26,6 +28,8 @@ pub struct Latency {
     pub slowest: Vec<SlowRequest>,
     /// The disk times of each node.
     pub disks: Vec<DiskTimes>,
+    /// The nodes that have replicated records through the object store in that time.
+    pub store_replication_nodes: Vec<i32>,
 }
 
 /// The time of the requests of one API.
@@ -66,6 +70,7 @@ impl Latency {
             }
         }
         self.disks.extend(other.disks);
+        self.store_replication_nodes.extend(other.store_replication_nodes);
         self.slowest.extend(other.slowest);
         self.slowest.sort_by(|a, b| b.work_ms().total_cmp(&a.work_ms()));
         self.slowest.truncate(SLOWEST_MAX);
@@ -168,7 +173,7 @@ impl RecentRequests {
     pub fn summary(&self, now: Monotonic, node: i32) -> Latency {
         let mut summary = Latency::default();
         for minute in &*self.minutes.lock() {
-            if now.since(minute.start) < MINUTE * MINUTES as u32 {
+            if now.since(minute.start) < PERIOD {
                 summary.merge(minute.summary(node));
             }
         }
@@ -205,6 +210,7 @@ impl Minute {
             phases: millis(&request.phases),
         };
         Latency {
+            store_replication_nodes: Vec::new(),
             apis: self.apis.iter().map(api).collect(),
             slowest: self.slowest.iter().map(slow).collect(),
             disks: Vec::new(),

@@ -56,6 +56,8 @@ fn messages_to_leaders() -> Vec<ToLeader> {
         ToLeader::Credit(300),
         ToLeader::Pause(vec![pause]),
         ToLeader::ThrottleGrant(ThrottleGrant { throttle: THROTTLE, bytes: 300, delay_millis: 7 }),
+        ToLeader::ReadsStore(true),
+        ToLeader::Open(OpenRequest { stream: StreamKind::Store, ..open }),
     ]
 }
 
@@ -102,6 +104,15 @@ fn messages_to_followers() -> Vec<ToFollower> {
         ToFollower::Watermarks(vec![watermark]),
         ToFollower::Ended(vec![ended]),
         ToFollower::ThrottleRequest(THROTTLE),
+        ToFollower::StoredData(
+            DataHeader { parts: vec![part] },
+            store::ObjectRange {
+                object: store::ObjectId(ID.0),
+                start: 300,
+                bytes: 61,
+                checksum: 7,
+            },
+        ),
     ]
 }
 

@@ -71,3 +71,23 @@ fn credit_limits_the_bytes_in_flight_but_not_the_size_of_a_batch() {
     assert_eq!(window.on_consumed(20), None);
     assert_eq!(window.on_consumed(20), Some(40));
 }
+
+#[test]
+fn watermarks_do_not_wait_behind_records_for_the_store() {
+    for (stream, is_sent_alone) in [(StreamKind::Live, false), (StreamKind::Store, true)] {
+        let mut outbox = Outbox::default();
+        let id = SubscriptionId(1);
+        let slot = outbox.subscribe(TP, LeaderEpoch(5), id, Offset(0), stream);
+        outbox.mark_data(slot, id);
+        outbox.mark_watermark(slot, id);
+        let pending = outbox.next(stream).unwrap();
+        outbox.on_sent(&pending, Offset(4), Offset(4));
+
+        let mut is_marked = false;
+        outbox.take_watermarks(1, |_, _| {
+            is_marked = true;
+            None
+        });
+        assert_eq!(is_marked, is_sent_alone, "{stream:?}");
+    }
+}

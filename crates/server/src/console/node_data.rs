@@ -139,7 +139,13 @@ fn latency((latency, missing): (chronik_broker::Latency, Vec<i32>)) -> Latency {
         write_p99: disk.write_p99_ms,
         needs_journal_volume: disk.needs_journal_volume,
     });
-    Latency { apis: apis.collect(), slowest: slowest.collect(), disks: disks.collect(), missing }
+    Latency {
+        apis: apis.collect(),
+        slowest: slowest.collect(),
+        disks: disks.collect(),
+        missing,
+        store_replication_nodes: latency.store_replication_nodes,
+    }
 }
 
 fn traffic(report: TrafficReport) -> NodeTraffic {

@@ -26,6 +26,7 @@ use chronik_controller::GIVE_BACK;
 use chronik_core::audit::Kind;
 use chronik_core::error::{RequestError, append_error};
 use chronik_core::metrics;
+use chronik_core::metrics::racks::TrafficKind;
 use chronik_core::partition::Partition;
 use chronik_core::partition::latch::Latch;
 use chronik_core::partition::offset_waiters::AckCondition;
@@ -306,6 +307,7 @@ async fn append(
     let appended = append_valid(&ctx.broker, acks, partition, valid, &mut permit)?;
     ctx.broker.monitoring.metrics.produced_bytes.inc_by(bytes as u64);
     ctx.broker.metrics.traffic.produced(&appended.partition, bytes as u64, records);
+    ctx.count_rack_traffic(TrafficKind::Produce, None, bytes as u64);
     Ok(appended)
 }
 

@@ -480,6 +480,7 @@ pub(super) fn latency(g: &mut Samples) -> Latency {
             write_p99_ms: g.maybe(Samples::real),
             needs_journal_volume: false,
         }),
+        store_replication_nodes: Vec::new(),
     }
 }
 

@@ -1,5 +1,5 @@
-//! Link to one leader: replicates all partitions that this broker follows from it, over one pair of
-//! streams.
+//! Link to one leader: replicates all partitions that this broker follows from it, over the streams
+//! of one session.
 //!
 //! **Invariants**
 //! - Only the task of the link appends to, truncates and acknowledges the logs of these partitions, and
@@ -13,6 +13,7 @@
 mod heavy_pauses;
 mod image;
 mod incoming;
+mod streams;
 
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::pin::pin;
@@ -20,26 +21,22 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use chronik_journal::gather;
-use chronik_peer::{Channel, OpenError, PeerStream, StreamClosed, StreamSender};
+use chronik_peer::{OpenError, StreamClosed};
 use chronik_replication::{
-    AckBatch, DecodeError, OpenRequest, PartitionPause, PartitionUnsubscribe, StreamKind,
-    SubscriptionIds, ToFollower, ToLeader,
+    AckBatch, DecodeError, PartitionPause, PartitionUnsubscribe, StreamKind, SubscriptionIds,
+    ToLeader,
 };
 use chronik_types::{BrokerEpoch, Monotonic, Offset, TopicPartition};
 
 use self::heavy_pauses::HeavyPauses;
+use self::streams::Streams;
 use crate::Core;
-use crate::replication::codec::{from_leader, to_leader};
 use crate::replication::follower::catch_up_step::CatchUpStep;
 use crate::replication::follower::follower_partition::FollowerPartition;
-use crate::replication::follower::leader_stream::{LeaderStream, Received};
+use crate::replication::follower::leader_stream::Received;
 use crate::replication::follower::link_inbox::{LinkInbox, take_front};
 use crate::tasks::Backoff;
 
-/// The maximum number of bytes in flight on the live stream.
-const LIVE_WINDOW: u64 = 8 << 20;
-/// The maximum number of bytes in flight on the catch-up stream.
-const CATCH_UP_WINDOW: u64 = 4 << 20;
 /// The maximum number of partitions in one step of changes or subscriptions. Records and acknowledgements wait
 /// for such a step.
 const PARTITIONS_AT_ONCE: usize = 500;
@@ -48,8 +45,6 @@ const STEP_PAUSE: Duration = Duration::from_millis(1);
 /// The minimum interval between subscription messages for partitions without records, so that topics that
 /// are created in quick succession share a message.
 const SUBSCRIBE_INTERVAL: Duration = Duration::from_millis(5);
-/// The time limit for opening one stream.
-const OPEN_TIMEOUT: Duration = Duration::from_secs(5);
 /// The initial and the maximum wait before a reconnection. The wait doubles with each failure.
 const RECONNECT_BACKOFF: (Duration, Duration) = (Duration::from_millis(20), Duration::from_secs(1));
 /// The wait before a partition is subscribed again after an error.
@@ -104,10 +99,11 @@ impl From<StreamClosed> for SessionEnd {
     }
 }
 
-/// The senders of a session and the messages to send.
+/// The streams of a session and the messages to send.
 struct Outgoing {
-    live: StreamSender,
-    catch_up: StreamSender,
+    streams: Streams,
+    /// What the leader was last told by [`ToLeader::ReadsStore`].
+    reads_store: bool,
     acks: AckBatch,
     to_subscribe: VecDeque<TopicPartition>,
     /// The time of the next subscription message; see [`SUBSCRIBE_INTERVAL`] and [`STEP_PAUSE`].
@@ -121,6 +117,7 @@ enum Event {
     Inbox,
     Live(Received),
     CatchUp(Received),
+    Store(Received),
     Timer,
 }
 
@@ -174,16 +171,11 @@ impl Link {
         let epoch = self.registration();
         match self.open_streams(epoch).await {
             Err(end) => end,
-            Ok((live, catch_up)) => match self.follow(epoch, live, catch_up).await {
+            Ok(streams) => match self.follow(epoch, streams).await {
                 Err(end) => end,
                 Ok(()) => SessionEnd::Idle,
             },
         }
-    }
-
-    /// The window of a stream: `max`, limited so that its records fit into one journal append.
-    fn window(&self, max: u64) -> u64 {
-        max.min(u64::from(self.core.options.journal_file_bytes / 4))
     }
 
     /// The epoch of this broker's registration in the committed image.
@@ -193,48 +185,12 @@ impl Link {
         registered.unwrap_or(BrokerEpoch::NONE)
     }
 
-    async fn open_streams(
-        &mut self,
-        broker_epoch: BrokerEpoch,
-    ) -> Result<(PeerStream, PeerStream), SessionEnd> {
-        let session = self.core.env.rng.u64();
-        let open = |stream, window| OpenRequest { stream, broker_epoch, session, window };
-        let live = open(StreamKind::Live, self.window(LIVE_WINDOW));
-        let catch_up = open(StreamKind::CatchUp, self.window(CATCH_UP_WINDOW));
-        Ok((self.open_stream(live).await?, self.open_stream(catch_up).await?))
-    }
-
-    async fn open_stream(&mut self, request: OpenRequest) -> Result<PeerStream, SessionEnd> {
-        let core = &self.core;
-        let channel = match request.stream {
-            StreamKind::Live => Channel::Live,
-            StreamKind::CatchUp => Channel::CatchUp,
-        };
-        let deadline = core.after(OPEN_TIMEOUT);
-        let peers = &core.replication.links.peers;
-        let open = to_leader(&ToLeader::Open(request));
-        let mut stream = peers.open(self.inbox.leader, channel, open, deadline).await?;
-        let first = stream.receiver.next().await.ok_or(SessionEnd::Closed)?;
-        self.protocol_version = first.version;
-        match from_leader(&first)? {
-            ToFollower::Opened(_) => Ok(stream),
-            _ => Err(SessionEnd::Unexpected),
-        }
-    }
-
     /// Runs a session until it fails, or until there are no partitions left.
-    async fn follow(
-        &mut self,
-        epoch: BrokerEpoch,
-        live: PeerStream,
-        catch_up: PeerStream,
-    ) -> Result<(), SessionEnd> {
+    async fn follow(&mut self, epoch: BrokerEpoch, streams: Streams) -> Result<(), SessionEnd> {
         let core = Arc::clone(&self.core);
-        let mut live_in = LeaderStream::new(live.receiver, self.window(LIVE_WINDOW));
-        let mut catch_up_in = LeaderStream::new(catch_up.receiver, self.window(CATCH_UP_WINDOW));
         let mut out = Outgoing {
-            live: live.sender,
-            catch_up: catch_up.sender,
+            streams,
+            reads_store: false,
             acks: AckBatch::default(),
             to_subscribe: self.with_log(true).chain(self.with_log(false)).collect(),
             subscribe_after: core.now(),
@@ -269,11 +225,13 @@ impl Link {
             let next_check = awaits_step.then(|| core.after(STEP_CHECK_INTERVAL));
             let timers = [next_retry, next_subscribe, next_check, out.heavy.next_renewal()];
             let timer = timers.into_iter().flatten().min();
+            let Streams { live, catch_up, store } = &mut out.streams;
             let event = tokio::select! {
                 biased;
                 () = self.inbox.woken() => Event::Inbox,
-                received = live_in.next(&core) => Event::Live(received),
-                received = catch_up_in.next(&core), if !awaits_step => {
+                received = live.incoming.next(&core) => Event::Live(received),
+                received = streams::next_of(store.as_mut(), &core) => Event::Store(received),
+                received = catch_up.incoming.next(&core), if !awaits_step => {
                     Event::CatchUp(received)
                 }
                 () = sleep_until(&core, timer) => Event::Timer,
@@ -284,12 +242,18 @@ impl Link {
                 Event::Inbox if self.registration() != epoch => return Err(SessionEnd::Registered),
                 Event::Inbox => self.acknowledge(&mut out),
                 Event::Live(received) => {
-                    let appends = self.process(StreamKind::Live, received, &mut live_in, &mut out);
+                    let appends = self.process(StreamKind::Live, received, &mut out);
                     gather(pin!(appends)).await?;
+                }
+                Event::Store(received) => {
+                    let appends = self.process(StreamKind::Store, received, &mut out);
+                    gather(pin!(appends)).await?;
+                    // The next step of a download is ready at once, and would keep the live stream from its socket.
+                    tokio::task::yield_now().await;
                 }
                 Event::CatchUp(received) => {
                     self.note_behind();
-                    self.process(StreamKind::CatchUp, received, &mut catch_up_in, &mut out).await?;
+                    self.process(StreamKind::CatchUp, received, &mut out).await?;
                 }
                 Event::Timer => self.retry_due(&mut out),
             }
@@ -297,16 +261,21 @@ impl Link {
     }
 
     async fn send_pending(&mut self, out: &mut Outgoing) -> Result<(), SessionEnd> {
+        // This comes before the subscriptions that replace a failed download, so that their records go directly.
+        let reads_store = out.streams.store.is_some() && self.core.replication.store.is_usable();
+        if std::mem::replace(&mut out.reads_store, reads_store) != reads_store {
+            out.streams.send(&ToLeader::ReadsStore(reads_store)).await?;
+        }
         if let Some(acks) = out.acks.take() {
-            out.live.send(to_leader(&acks)).await?;
+            out.streams.send(&acks).await?;
         }
         if !out.to_unsubscribe.is_empty() {
             let ended = ToLeader::Unsubscribe(std::mem::take(&mut out.to_unsubscribe));
-            out.live.send(to_leader(&ended)).await?;
+            out.streams.send(&ended).await?;
         }
         if !out.to_pause.is_empty() {
             let paused = ToLeader::Pause(std::mem::take(&mut out.to_pause));
-            out.live.send(to_leader(&paused)).await?;
+            out.streams.send(&paused).await?;
         }
         let now = self.core.now();
         let is_due = now >= out.subscribe_after || self.are_urgent(&out.to_subscribe);
@@ -316,7 +285,7 @@ impl Link {
             out.subscribe_after = now.after(if is_full { STEP_PAUSE } else { SUBSCRIBE_INTERVAL });
             let subscribe = |tp| Some(self.partitions.get_mut(&tp)?.subscribe(tp, &mut self.ids));
             let requests: Vec<_> = partitions.into_iter().filter_map(subscribe).collect();
-            out.live.send(to_leader(&ToLeader::Subscribe(requests))).await?;
+            out.streams.send(&ToLeader::Subscribe(requests)).await?;
         }
         Ok(())
     }

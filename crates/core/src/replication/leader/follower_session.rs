@@ -5,7 +5,7 @@
 //! ```
 //!
 //! **Invariants**
-//! - A session holds offsets, never record buffers.
+//! - A session holds offsets, never record buffers. Only its store stream keeps records, until their upload ends.
 //! - The response to a subscription is sent before its first record: both are queued under one lock,
 //!   and the live stream sends responses first.
 //! - A closed session accepts no subscription.
@@ -14,7 +14,8 @@
 //! **Not here:** the streams (`serve`), reading records (`push`).
 
 use std::collections::BTreeMap;
-use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering};
+use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 
 use chronik_env::Clock;
@@ -27,8 +28,9 @@ use chronik_types::{
     BrokerEpoch, BrokerId, ErrorCode, LeaderEpoch, Monotonic, Offset, TopicPartition,
 };
 use parking_lot::Mutex;
-use tokio::sync::Notify;
+use tokio::sync::{Notify, mpsc};
 
+use crate::replication::leader::store_rounds::UploadingRecords;
 use crate::replication::leader::throttles::CHECK_INTERVAL;
 
 /// The subscriptions of one follower at this leader, and the pending messages of its streams.
@@ -36,13 +38,21 @@ pub struct FollowerSession {
     pub follower: BrokerId,
     /// The epoch of the follower's registration.
     pub broker_epoch: BrokerEpoch,
-    /// Both streams of a session carry this id.
+    /// All streams of a session carry this id.
     pub id: u64,
     /// The version of the protocol between this node and the follower.
     pub protocol_version: u32,
+    /// The window of the live stream. The follower can append this many bytes at once.
+    pub live_window: u64,
+    /// The queue of the store stream, if the follower has opened one. The credit of that stream limits it.
+    store_stream: OnceLock<mpsc::UnboundedSender<UploadingRecords>>,
+    /// Whether the follower can download now.
+    reads_store: AtomicBool,
     state: Mutex<SessionState>,
     live: Notify,
     catch_up: Notify,
+    /// Shared by all sessions, because one task reads the records of all store streams.
+    store: Arc<Notify>,
     retry: Notify,
 }
 
@@ -50,6 +60,7 @@ struct SessionState {
     outbox: Outbox,
     live_credit: Credit,
     catch_up_credit: Credit,
+    store_credit: Credit,
     control: PendingControlMessages,
     /// Subscriptions to partitions without records, which have no open log on this broker.
     idle: BTreeMap<TopicPartition, IdleSubscription>,
@@ -88,12 +99,18 @@ pub struct PendingControlMessages {
 
 impl FollowerSession {
     /// A session whose live stream was opened with `open`.
-    pub fn new(follower: BrokerId, open: OpenRequest, protocol_version: u32) -> Self {
+    pub fn new(
+        follower: BrokerId,
+        open: OpenRequest,
+        protocol_version: u32,
+        store: Arc<Notify>,
+    ) -> Self {
         let OpenRequest { broker_epoch, session: id, window, .. } = open;
         let state = SessionState {
             outbox: Outbox::default(),
             live_credit: Credit::new(window),
             catch_up_credit: Credit::new(0),
+            store_credit: Credit::new(0),
             control: PendingControlMessages::default(),
             idle: BTreeMap::new(),
             waiting: BTreeMap::new(),
@@ -108,9 +125,13 @@ impl FollowerSession {
             broker_epoch,
             id,
             protocol_version,
+            live_window: window,
+            store_stream: OnceLock::new(),
+            reads_store: AtomicBool::new(false),
             state: Mutex::new(state),
             live: Notify::new(),
             catch_up: Notify::new(),
+            store,
             retry: Notify::new(),
         }
     }
@@ -426,6 +447,38 @@ impl FollowerSession {
         self.catch_up.notify_one();
     }
 
+    /// The follower opened its store stream, which may have `window` bytes in flight. Returns the records for that
+    /// stream; `None` if the session already has one.
+    pub(super) fn open_store(
+        &self,
+        window: u64,
+    ) -> Option<mpsc::UnboundedReceiver<UploadingRecords>> {
+        let (sender, receiver) = mpsc::unbounded_channel();
+        self.store_stream.set(sender).ok()?;
+        self.state.lock().store_credit = Credit::new(window);
+        self.store.notify_one();
+        Some(receiver)
+    }
+
+    pub fn has_store_stream(&self) -> bool {
+        self.store_stream.get().is_some()
+    }
+
+    /// Queues records for the store stream. If that has ended, the follower starts a new session.
+    pub(super) fn send_stored(&self, records: UploadingRecords) {
+        if let Some(stream) = self.store_stream.get() {
+            let _ = stream.send(records);
+        }
+    }
+
+    pub fn reads_store(&self) -> bool {
+        self.reads_store.load(Ordering::Relaxed)
+    }
+
+    pub fn set_reads_store(&self, reads_store: bool) {
+        self.reads_store.store(reads_store, Ordering::Relaxed);
+    }
+
     /// Adds credit for `bytes` that the follower has processed.
     pub fn grant(&self, kind: StreamKind, bytes: u64) {
         if self.state.lock().credit(kind).grant(bytes) {
@@ -435,17 +488,20 @@ impl FollowerSession {
 
     /// Waits until this stream may have messages to send.
     pub async fn woken(&self, kind: StreamKind) {
-        match kind {
-            StreamKind::Live => self.live.notified().await,
-            StreamKind::CatchUp => self.catch_up.notified().await,
-        }
+        self.sender_of(kind).notified().await;
     }
 
     fn wake(&self, kind: Option<StreamKind>) {
+        if let Some(kind) = kind {
+            self.sender_of(kind).notify_one();
+        }
+    }
+
+    fn sender_of(&self, kind: StreamKind) -> &Notify {
         match kind {
-            Some(StreamKind::Live) => self.live.notify_one(),
-            Some(StreamKind::CatchUp) => self.catch_up.notify_one(),
-            None => {}
+            StreamKind::Live => &self.live,
+            StreamKind::CatchUp => &self.catch_up,
+            StreamKind::Store => &self.store,
         }
     }
 }
@@ -455,6 +511,7 @@ impl SessionState {
         match kind {
             StreamKind::Live => &mut self.live_credit,
             StreamKind::CatchUp => &mut self.catch_up_credit,
+            StreamKind::Store => &mut self.store_credit,
         }
     }
 }

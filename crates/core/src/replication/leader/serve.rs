@@ -1,8 +1,9 @@
-//! Leader end of the two streams of a follower.
+//! Leader end of the streams of a follower.
 //!
 //! ```text
 //! live:      Open ─► Opened ─► Subscribe, Acks, Unsubscribe, Credit ─►   ◄─ Subscribed, Data, Watermarks, Ended
 //! catch-up:  Open ─► Opened ─► Credit ─►                                 ◄─ Data
+//! store:     Open ─► Opened ─► Credit ─►                                 ◄─ StoredData, Data
 //! ```
 //!
 //! **Invariants**
@@ -20,14 +21,16 @@ use chronik_replication::{
     DecodeError, OpenRequest, OpenResponse, PartitionPause, StreamKind, ToFollower, ToLeader,
 };
 use chronik_types::{BrokerEpoch, BrokerId, Monotonic};
+use tokio::sync::mpsc;
 
 use crate::Core;
 use crate::replication::codec::{from_follower, to_follower};
 use crate::replication::leader::follower_session::FollowerSession;
+use crate::replication::leader::store_rounds::UploadingRecords;
 use crate::replication::leader::{push, subscribe};
 
 /// The maximum number of bytes in flight on one stream to a follower.
-const WINDOW_MAX: u64 = 64 << 20;
+pub(crate) const WINDOW_MAX: u64 = 64 << 20;
 /// The delay of a high watermark, so that it can be sent with the next records, or with those of other partitions.
 /// Without it, a partition that is written one record at a time would need an extra message for each record.
 const WATERMARK_DELAY: Duration = Duration::from_millis(20);
@@ -62,6 +65,7 @@ pub async fn serve(core: Arc<Core>, first: Message, stream: PeerStream) {
         Ok(ToLeader::Open(open)) => match open.stream {
             StreamKind::Live => live(&core, follower, open, first.version, stream).await,
             StreamKind::CatchUp => catch_up(&core, follower, open, stream).await,
+            StreamKind::Store => store(&core, follower, open, stream).await,
         },
         Ok(_) => StreamEnd::Unexpected,
         Err(error) => error.into(),
@@ -80,7 +84,8 @@ async fn live(
         return StreamEnd::Closed;
     }
     let open = OpenRequest { window: open.window.min(WINDOW_MAX), ..open };
-    let session = FollowerSession::new(follower, open, protocol_version);
+    let store_records = Arc::clone(&core.replication.leader.store_records);
+    let session = FollowerSession::new(follower, open, protocol_version, store_records);
     let session = Arc::new(session);
     if let Some(earlier) = core.replication.leader.add_session(&session) {
         close(core, &earlier);
@@ -113,8 +118,30 @@ async fn catch_up(
     session.open_catch_up(open.window.min(WINDOW_MAX));
     tokio::select! {
         biased;
-        end = receive_catch_up(&session, stream.receiver) => end,
+        end = receive_credit(&session, StreamKind::CatchUp, stream.receiver) => end,
         end = send_catch_up(core, &session, stream.sender) => end,
+    }
+}
+
+async fn store(
+    core: &Core,
+    follower: BrokerId,
+    open: OpenRequest,
+    mut stream: PeerStream,
+) -> StreamEnd {
+    let session = core.replication.leader.session(follower);
+    let Some(session) = session.filter(|session| session.id == open.session) else {
+        return StreamEnd::Replaced;
+    };
+    let window = open.window.min(WINDOW_MAX);
+    let Some(queue) = session.open_store(window) else { return StreamEnd::Unexpected };
+    if stream.sender.send(opened(core)).await.is_err() {
+        return StreamEnd::Closed;
+    }
+    tokio::select! {
+        biased;
+        end = receive_credit(&session, StreamKind::Store, stream.receiver) => end,
+        end = send_stored(core, &session, queue, stream.sender) => end,
     }
 }
 
@@ -187,17 +214,22 @@ async fn receive_live(
                 let clock = Arc::clone(&core.env.clock);
                 tokio::spawn(async move { session.on_throttle_grant(&*clock, grant).await });
             }
+            Ok(ToLeader::ReadsStore(reads_store)) => session.set_reads_store(reads_store),
             Ok(ToLeader::Open(_)) => return StreamEnd::Unexpected,
             Err(error) => return error.into(),
         }
     }
 }
 
-async fn receive_catch_up(session: &FollowerSession, mut receiver: StreamReceiver) -> StreamEnd {
+async fn receive_credit(
+    session: &FollowerSession,
+    kind: StreamKind,
+    mut receiver: StreamReceiver,
+) -> StreamEnd {
     loop {
         let Some(message) = receiver.next().await else { return StreamEnd::Closed };
         match from_follower(&message) {
-            Ok(ToLeader::Credit(bytes)) => session.grant(StreamKind::CatchUp, bytes),
+            Ok(ToLeader::Credit(bytes)) => session.grant(kind, bytes),
             Ok(_) => return StreamEnd::Unexpected,
             Err(error) => return error.into(),
         }
@@ -293,4 +325,20 @@ async fn send_catch_up(
             None => session.woken(StreamKind::CatchUp).await,
         }
     }
+}
+
+/// Runs until the follower closes the stream, which it does when its live stream ends.
+async fn send_stored(
+    core: &Core,
+    session: &FollowerSession,
+    mut queue: mpsc::UnboundedReceiver<UploadingRecords>,
+    mut sender: StreamSender,
+) -> StreamEnd {
+    while let Some(records) = queue.recv().await {
+        let message = records.into_message(core, session).await;
+        if sender.send(message).await.is_err() {
+            break;
+        }
+    }
+    StreamEnd::Closed
 }

@@ -3,6 +3,7 @@
 use std::borrow::Cow;
 use std::time::Duration;
 
+use chronik_core::metrics::racks::TrafficKind;
 use chronik_core::reader::isolation::IsolationLevel;
 use chronik_protocol::codec::Records;
 use chronik_protocol::messages::{
@@ -83,7 +84,7 @@ pub(super) fn response(
         .collect();
     let now = broker.now();
     ctx.count_fetch(now, fetched.iter().any(|part| part.is_partial));
-    count_partitions(ctx, &fetched);
+    count_partitions(ctx, params, &fetched);
     let draw = || i32::from_be_bytes(broker.env.rng.bytes::<4>());
     let (session_id, included) =
         broker.fetch_sessions.finish((now, ctx.principal()), session, by_topic_id, &results, draw);
@@ -177,7 +178,7 @@ fn partition_data(
 }
 
 /// Adds a response to the usage of the client and to the traffic of the node.
-fn count_partitions(ctx: &RequestContext, fetched: &[FetchedPartition]) {
+fn count_partitions(ctx: &RequestContext, params: &FetchParams, fetched: &[FetchedPartition]) {
     let errors = fetched.iter().filter(|part| part.error.is_error()).count() as u64;
     let segment_bytes: usize =
         fetched.iter().filter(|part| part.is_from_segment).map(|part| part.bytes).sum();
@@ -190,4 +191,8 @@ fn count_partitions(ctx: &RequestContext, fetched: &[FetchedPartition]) {
         let Some(partition) = &part.partition else { continue };
         traffic.consumed(ctx.client_id.as_deref(), partition, part.bytes as u64);
     }
+
+    let bytes: usize = fetched.iter().map(|part| part.bytes).sum();
+    let rack = Some(params.rack.as_str()).filter(|rack| !rack.is_empty());
+    ctx.count_rack_traffic(TrafficKind::Fetch, rack, bytes as u64);
 }

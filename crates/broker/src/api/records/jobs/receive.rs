@@ -6,6 +6,7 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use chronik_config_keys::OffsetReset;
+use chronik_core::metrics::racks::TrafficKind;
 use chronik_core::partition::latch::Latch;
 use chronik_features::queues::ShareSettings;
 use chronik_features::queues::driver::{Readiness, ShareDriver};
@@ -220,6 +221,7 @@ impl Receive {
 fn count(ctx: &RequestContext, jobs: &[Job], bytes: usize) {
     let broker = &ctx.broker;
     broker.monitoring.metrics.fetched_bytes.inc_by(bytes as u64);
+    ctx.count_rack_traffic(TrafficKind::Fetch, None, bytes as u64);
     broker.features.queues.count(&Counts { acquired: jobs.len() as u64, ..Counts::default() });
     for Job { driver, batch, .. } in jobs {
         broker.metrics.traffic.consumed(

@@ -3,6 +3,7 @@
 use std::collections::BTreeMap;
 
 use chronik_core::error::RequestError;
+use chronik_core::metrics::racks::TrafficKind;
 use chronik_protocol::codec::Records;
 use chronik_protocol::messages::{
     AcquiredRecords, ShareFetchPartitionData, ShareFetchResponse, ShareFetchableTopicResponse,
@@ -112,6 +113,7 @@ fn count(ctx: &RequestContext, partitions: &[FetchedPartition]) {
         segment_bytes += acquired.segment_bytes as u64;
         counts.acquired += acquired.records().unsigned_abs();
         metrics.fetched_bytes.inc_by(acquired.bytes as u64);
+        ctx.count_rack_traffic(TrafficKind::Fetch, None, acquired.bytes as u64);
         if let Some(driver) = driver {
             ctx.broker.metrics.traffic.consumed(
                 ctx.client_id.as_deref(),

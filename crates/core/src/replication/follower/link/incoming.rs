@@ -14,10 +14,9 @@ use chronik_types::{ErrorCode, LeaderEpoch, Purged, TopicPartition};
 
 use crate::Core;
 use crate::partition::{Partition, Truncation};
-use crate::replication::codec::to_leader;
 use crate::replication::follower::committed_records::report_uncertain;
 use crate::replication::follower::follower_partition::{FollowerPartition, OpenReplica};
-use crate::replication::follower::leader_stream::{LeaderStream, Received};
+use crate::replication::follower::leader_stream::Received;
 use crate::replication::follower::link::{Link, Outgoing, SessionEnd, TimedAppend};
 use crate::replication::log_position::log_position;
 use crate::replication::quota::{FOLLOWER_KEY, follower_throttle};
@@ -28,22 +27,18 @@ impl Link {
         &mut self,
         kind: StreamKind,
         received: Received,
-        stream: &mut LeaderStream,
         out: &mut Outgoing,
     ) -> Result<(), SessionEnd> {
         match received {
-            Received::Data { data, body, permits } => {
-                let bytes = body.len() as u64;
-                self.start_at_first_batches(&data).await;
-                self.append_all(kind, data, body, permits, out)?;
-                if let Some(granted) = stream.window.on_consumed(bytes) {
-                    let sender = match kind {
-                        StreamKind::Live => &mut out.live,
-                        StreamKind::CatchUp => &mut out.catch_up,
-                    };
-                    sender.send(to_leader(&ToLeader::Credit(granted))).await?;
-                }
-                Ok(())
+            Received::Data { parts, permits } => {
+                let bytes = parts.iter().map(|(part, _)| u64::from(part.bytes)).sum();
+                self.start_at_first_batches(&parts).await;
+                self.append_all(kind, parts, permits, out);
+                Ok(out.streams.on_consumed(kind, bytes).await?)
+            }
+            Received::Unavailable(data) => {
+                self.subscribe_again(&data, out);
+                Ok(out.streams.on_consumed(kind, data.payload_bytes()).await?)
             }
             Received::Control(message) => self.process_control(message, out).await,
             Received::Closed => Err(SessionEnd::Closed),
@@ -51,10 +46,24 @@ impl Link {
         }
     }
 
+    /// Replaces the subscriptions whose records could not be downloaded, without a backoff. The leader then sends the
+    /// records again, and the later messages of the old subscriptions are dropped.
+    fn subscribe_again(&mut self, data: &DataHeader, out: &mut Outgoing) {
+        for part in &data.parts {
+            let partition = self.partitions.get_mut(&part.tp);
+            if let Some(partition) =
+                partition.filter(|it| it.subscription == Some(part.subscription))
+            {
+                partition.unsubscribe();
+                out.to_subscribe.push_back(part.tp);
+            }
+        }
+    }
+
     /// Resets each empty log whose first batch starts below the log start offset. The log start offset
     /// of the leader applies again after the append.
-    async fn start_at_first_batches(&mut self, data: &DataHeader) {
-        for part in data.parts.iter().filter(|part| part.base_offset < part.log_start) {
+    async fn start_at_first_batches(&mut self, parts: &[(PartitionData, Bytes)]) {
+        for (part, _) in parts.iter().filter(|(part, _)| part.base_offset < part.log_start) {
             let partition = self.partitions.get_mut(&part.tp);
             let partition = partition.filter(|known| known.subscription == Some(part.subscription));
             if let Some(replica) = partition.and_then(|known| known.replica.as_mut())
@@ -69,13 +78,12 @@ impl Link {
     fn append_all(
         &mut self,
         kind: StreamKind,
-        data: DataHeader,
-        body: Bytes,
+        parts: Vec<(PartitionData, Bytes)>,
         mut permits: ReplicaPermits,
         out: &mut Outgoing,
-    ) -> Result<(), SessionEnd> {
+    ) {
         let mut refusal = None;
-        for (index, (part, batches)) in data.split(body)?.into_iter().enumerate() {
+        for (index, (part, batches)) in parts.into_iter().enumerate() {
             match permits.of_part(index) {
                 Ok(permit) => self.append(kind, &part, batches, permit, out),
                 Err(error) => {
@@ -89,7 +97,6 @@ impl Link {
             let leader = self.inbox.leader;
             tracing::warn!(%leader, %error, "no append capacity for replicated records");
         }
-        Ok(())
     }
 
     /// Appends the records of one partition.
@@ -195,9 +202,11 @@ impl Link {
                 if grant.delay_millis > 0 {
                     self.core.metrics.throttled(FOLLOWER_KEY);
                 }
-                out.live.send(to_leader(&ToLeader::ThrottleGrant(grant))).await?;
+                out.streams.send(&ToLeader::ThrottleGrant(grant)).await?;
             }
-            ToFollower::Opened(_) | ToFollower::Data(_) => return Err(SessionEnd::Unexpected),
+            ToFollower::Opened(_) | ToFollower::Data(_) | ToFollower::StoredData(..) => {
+                return Err(SessionEnd::Unexpected);
+            }
         }
         Ok(())
     }

@@ -1,0 +1,112 @@
+//! Replication through the object store (`cross.rack.replication=store`): its requests, probes, garbage and problems.
+//!
+//! **Invariants**
+//! - Only the cluster that owns its ID in the store uploads and deletes.
+//! - Its requests share no limit, backoff or failure with those of the tier. So a slow tier delays no acknowledgement,
+//!   and a successful upload here hides no failure of the tier.
+//!
+//! **Not here:** the decisions (`chronik_replication::store`), the streams (`chronik-core`).
+
+mod collector;
+mod objects;
+mod problems;
+
+use std::fmt;
+use std::sync::Arc;
+use std::time::Duration;
+
+use chronik_core::Core;
+use chronik_core::feature::{Collection, Feature, FeatureError};
+use chronik_core::metrics::series::metric;
+use chronik_core::problem::{Kind, Problem};
+use chronik_core::replication::store_route::topics_for_store;
+use futures_util::future::BoxFuture;
+use prometheus_client::encoding::DescriptorEncoder;
+use prometheus_client::metrics::gauge::ConstGauge;
+
+use self::objects::Objects;
+use crate::store::Store;
+
+/// The interval of the checks whether this node may use the store, and whether a probe is due.
+const CHECK_INTERVAL: Duration = Duration::from_millis(500);
+
+/// Replication through the store on one node.
+pub struct StoreReplication {
+    core: Arc<Core>,
+    store: Arc<Store>,
+    /// `None` without a store.
+    objects: Option<Arc<Objects>>,
+}
+
+impl StoreReplication {
+    pub(crate) fn new(core: &Arc<Core>, store: &Arc<Store>) -> Self {
+        let objects = store.backend().map(|backend| Arc::new(Objects::new(core, store, backend)));
+        if let Some(objects) = &objects
+            && core.options.rack.is_some()
+        {
+            core.replication.store.open(Arc::clone(objects) as _);
+        }
+        Self { core: Arc::clone(core), store: Arc::clone(store), objects }
+    }
+
+    /// Keeps the route open while this cluster owns the store, and opens it again after a failure.
+    async fn watch_store(&self, objects: &Objects) {
+        if self.core.options.rack.is_none() {
+            return;
+        }
+
+        loop {
+            let image = self.core.image();
+            let is_owner = self.store.is_owner(&image);
+            // After a downgrade, no node would delete the objects.
+            objects.set_allowed(is_owner && self.core.has_release_14_level());
+
+            if is_owner {
+                objects.probe_if_due().await;
+            } else if topics_for_store(&self.core, &image).next().is_some() {
+                let cause = self.store.obstacle(&image).or_else(|| self.store.failure());
+                if let Some(cause) = cause {
+                    objects.on_failure(cause.text);
+                }
+            }
+            tokio::time::sleep(CHECK_INTERVAL).await;
+        }
+    }
+}
+
+impl Feature for StoreReplication {
+    fn run(self: Arc<Self>) -> BoxFuture<'static, ()> {
+        Box::pin(async move {
+            let Some(objects) = &self.objects else { return };
+            let collect = || collector::run(&self, objects);
+            tokio::join!(self.watch_store(objects), self.core.once_per_cluster(collect, || {}));
+        })
+    }
+
+    fn collect_garbage<'a>(
+        &'a self,
+        collection: Collection<'a>,
+    ) -> BoxFuture<'a, Result<(), FeatureError>> {
+        Box::pin(async move {
+            let Some(objects) = &self.objects else { return Ok(()) };
+            let collected = collector::collect_taken_over(self, objects, collection.taken_over);
+            collected.await.map_err(FeatureError::Store)
+        })
+    }
+
+    fn problem_kinds(&self) -> &'static [Kind] {
+        problems::KINDS
+    }
+
+    fn measured_problems(&self) -> Vec<Problem> {
+        problems::of_node(self).into_iter().collect()
+    }
+
+    fn encode_metrics(&self, encoder: &mut DescriptorEncoder<'_>) -> fmt::Result {
+        let Some(objects) = &self.objects else { return Ok(()) };
+        let is_active = ConstGauge::new(i64::from(self.core.replication.store.is_active()));
+        let help = "Whether this leader sends records to followers in other racks through the object store";
+        metric(encoder, ("store_replication_active", help), &is_active)?;
+        objects.encode_metrics(encoder)
+    }
+}

@@ -1,0 +1,256 @@
+//! The requests for replication objects. Each has one attempt and a short time limit, because the direct route is the
+//! better retry.
+
+use std::fmt;
+use std::sync::Arc;
+use std::time::Duration;
+
+use bytes::Bytes;
+use chronik_core::Core;
+use chronik_core::metrics::series::metric;
+use chronik_core::replication::store_route::ReplicationObjects;
+use chronik_env::store::{ObjectStore, Page, StoreErrorKind, StoreFuture};
+use chronik_env::{Clock, LogLimit, Rng};
+use chronik_replication::store::{ObjectId, ObjectRange, StoreHealth, TrafficLimits};
+use chronik_tier::names;
+use chronik_types::{BrokerId, Monotonic};
+use futures_util::future::BoxFuture;
+use parking_lot::Mutex;
+use prometheus_client::encoding::DescriptorEncoder;
+use prometheus_client::metrics::counter::Counter;
+use prometheus_client::metrics::family::Family;
+use tokio::sync::watch;
+
+use crate::store::{Operation, Store};
+
+/// A round of 250 ms and these two limits together keep the longest wait of a record below 2 s.
+const UPLOAD_TIMEOUT: Duration = Duration::from_secs(1);
+const DOWNLOAD_TIMEOUT: Duration = Duration::from_millis(500);
+/// The time limit of a listing or a deletion, for which no record waits.
+const COLLECTION_TIMEOUT: Duration = Duration::from_secs(10);
+
+type Labels<const N: usize> = [(&'static str, &'static str); N];
+
+/// The replication objects of this cluster. It does not hold the core, because the core holds it.
+pub(super) struct Objects {
+    backend: Arc<dyn ObjectStore>,
+    url: String,
+    folder: String,
+    node: BrokerId,
+    limits: TrafficLimits,
+    clock: Arc<dyn Clock>,
+    rng: Rng,
+
+    state: Mutex<State>,
+    /// Follows from `state`, and changes only under its lock.
+    is_usable: watch::Sender<bool>,
+    failure_log: LogLimit,
+    requests: Family<Labels<2>, Counter>,
+    bytes: Family<Labels<1>, Counter>,
+}
+
+#[derive(Default)]
+struct State {
+    /// Whether this cluster owns the store, and has finished its upgrade.
+    is_allowed: bool,
+    health: StoreHealth,
+    /// The latest failure, as a sentence.
+    cause: String,
+}
+
+/// An outage of the store, as this node sees it.
+pub(super) struct Outage {
+    pub since: Monotonic,
+    pub cause: String,
+}
+
+impl Objects {
+    pub fn new(core: &Core, store: &Store, backend: Arc<dyn ObjectStore>) -> Self {
+        let objects = Self {
+            backend,
+            url: store.url.clone(),
+            folder: names::replication(core.cluster_id),
+            node: core.options.node_id,
+            limits: store.limits.replication,
+            clock: Arc::clone(&core.env.clock),
+            rng: core.env.rng.fork("replication objects"),
+            state: Mutex::default(),
+            is_usable: watch::Sender::new(false),
+            failure_log: LogLimit::default(),
+            requests: Family::default(),
+            bytes: Family::default(),
+        };
+
+        // The counters exist from the start, so that Prometheus also sees the first event.
+        for operation in Operation::ALL {
+            for result in ["ok", "failed"] {
+                objects.requests_of(operation, result);
+            }
+        }
+        objects.count_bytes(Operation::Put, 0);
+        objects.count_bytes(Operation::Get, 0);
+        objects
+    }
+
+    pub fn set_allowed(&self, is_allowed: bool) {
+        self.update(|state| state.is_allowed = is_allowed);
+    }
+
+    /// Closes the route until a probe succeeds.
+    pub fn on_failure(&self, cause: String) {
+        self.update(|state| {
+            if state.health.on_failure(self.clock.monotonic())
+                && self.failure_log.allows(&*self.clock)
+            {
+                tracing::warn!(
+                    cause,
+                    "records are replicated directly for now, not through the object store"
+                );
+            }
+            state.cause = cause;
+        });
+    }
+
+    pub fn outage(&self) -> Option<Outage> {
+        let state = self.state.lock();
+        Some(Outage { since: state.health.failed_since()?, cause: state.cause.clone() })
+    }
+
+    /// After a failure, uploads and downloads a small object when that is due.
+    pub async fn probe_if_due(&self) {
+        if !self.state.lock().health.is_probe_due(self.clock.monotonic()) {
+            return;
+        }
+
+        let chunks = vec![Bytes::from_static(b"probe")];
+        let probe = async {
+            let object = self.put(chunks.clone()).await?;
+            self.get(self.node, ObjectRange::of(object, 0, &chunks)).await
+        };
+        let result = probe.await;
+
+        self.update(|state| {
+            state.health.on_probe(self.clock.monotonic(), result.is_ok());
+            match result {
+                Ok(_) => tracing::info!("the object store works for replication again"),
+                Err(cause) => state.cause = cause,
+            }
+        });
+    }
+
+    pub async fn list(&self, folder: &str, token: Option<&str>) -> Result<Page, String> {
+        self.request(Operation::List, COLLECTION_TIMEOUT, self.backend.list(folder, token)).await
+    }
+
+    pub async fn delete(&self, name: &str) -> Result<(), String> {
+        self.request(Operation::Delete, COLLECTION_TIMEOUT, self.backend.delete(name)).await
+    }
+
+    pub fn encode_metrics(&self, encoder: &mut DescriptorEncoder<'_>) -> fmt::Result {
+        let help = "Requests for replication objects to the object store, by operation and result";
+        metric(encoder, ("store_replication_requests", help), &self.requests)?;
+        let help =
+            "Bytes of replication objects that this node has uploaded (put) and downloaded (get)";
+        metric(encoder, ("store_replication_bytes", help), &self.bytes)
+    }
+
+    fn update(&self, change: impl FnOnce(&mut State)) {
+        let mut state = self.state.lock();
+        change(&mut state);
+
+        let is_usable = state.is_allowed && state.health.failed_since().is_none();
+        self.is_usable.send_if_modified(|was| std::mem::replace(was, is_usable) != is_usable);
+    }
+
+    /// The name has only numbers from the leader, so a follower never reads outside the folder.
+    fn name(&self, leader: BrokerId, object: ObjectId) -> String {
+        format!("{}/{leader}-{:016x}", self.folder, object.0)
+    }
+
+    async fn put(&self, chunks: Vec<Bytes>) -> Result<ObjectId, String> {
+        let object = ObjectId(self.rng.u64());
+        let name = self.name(self.node, object);
+        let bytes: usize = chunks.iter().map(Bytes::len).sum();
+        self.request(Operation::Put, UPLOAD_TIMEOUT, self.backend.put(&name, chunks)).await?;
+        self.count_bytes(Operation::Put, bytes);
+        Ok(object)
+    }
+
+    async fn get(&self, leader: BrokerId, range: ObjectRange) -> Result<Bytes, String> {
+        let name = self.name(leader, range.object);
+        let request = self.backend.get(&name, Some(range.positions()));
+        let payload = self.request(Operation::Get, DOWNLOAD_TIMEOUT, request).await?;
+        if !range.matches(&payload) {
+            return Err(format!(
+                "{} has returned other bytes than node {leader} has stored in {name}.",
+                self.url
+            ));
+        }
+        self.count_bytes(Operation::Get, payload.len());
+        Ok(payload)
+    }
+
+    /// Makes one attempt, and counts it. The error is a sentence for the operator.
+    async fn request<T>(
+        &self,
+        operation: Operation,
+        timeout: Duration,
+        request: StoreFuture<'_, T>,
+    ) -> Result<T, String> {
+        let reason = match tokio::time::timeout(timeout, request).await {
+            Ok(Ok(response)) => {
+                self.requests_of(operation, "ok").inc();
+                return Ok(response);
+            }
+            Ok(Err(error))
+                if error.kind == StoreErrorKind::NotFound && operation == Operation::Get =>
+            {
+                format!(
+                    "{}; all nodes must use the same store",
+                    error.message.trim_end_matches('.')
+                )
+            }
+            Ok(Err(error)) => error.message.trim_end_matches('.').to_owned(),
+            Err(_) => format!("no response within {} ms", timeout.as_millis()),
+        };
+        self.requests_of(operation, "failed").inc();
+        Err(format!("The request `{}` to {} fails: {reason}.", operation.name(), self.url))
+    }
+
+    /// Runs a request for records. The first failure ends all others, so that their records do not wait any longer.
+    async fn for_records<T>(&self, request: impl Future<Output = Result<T, String>>) -> Option<T> {
+        let mut is_usable = self.is_usable.subscribe();
+        let result = tokio::select! {
+            biased;
+            _ = is_usable.wait_for(|is_usable| !is_usable) => return None,
+            result = request => result,
+        };
+        result.map_err(|cause| self.on_failure(cause)).ok()
+    }
+
+    fn requests_of(&self, operation: Operation, result: &'static str) -> Counter {
+        self.requests.get_or_create(&[("operation", operation.name()), ("result", result)]).clone()
+    }
+
+    fn count_bytes(&self, operation: Operation, bytes: usize) {
+        self.bytes.get_or_create(&[("operation", operation.name())]).inc_by(bytes as u64);
+    }
+}
+
+impl ReplicationObjects for Objects {
+    fn traffic_limits(&self) -> TrafficLimits {
+        self.limits
+    }
+
+    fn is_usable(&self) -> bool {
+        *self.is_usable.borrow()
+    }
+
+    fn upload(&self, chunks: Vec<Bytes>) -> BoxFuture<'_, Option<ObjectId>> {
+        Box::pin(self.for_records(self.put(chunks)))
+    }
+
+    fn download(&self, leader: BrokerId, range: ObjectRange) -> BoxFuture<'_, Option<Bytes>> {
+        Box::pin(self.for_records(self.get(leader, range)))
+    }
+}
