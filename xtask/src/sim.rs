@@ -25,8 +25,8 @@ const USAGE: &str = "usage: cargo xtask sim [what] [options]
   --detect A,B     fail unless one of the 400 seeds fails with each of these mutations, and passes without it
 
   --with A,B       these parts, instead of those that follow from the seed: faults, cut-links, damage,
-                   half-failures, slow-disks, schemas, tier, tables, mirror, defaults, write-caching,
-                   reassignments, the pasts grown, new-node, new-disk, shrunk and restarted, or none
+                   half-failures, slow-disks, schemas, tier, tables, cross-rack, mirror, defaults,
+                   write-caching, reassignments, the pasts grown, new-node, new-disk, shrunk and restarted, or none
   --nodes N        number of nodes
   --groups A,B     groups with members: consumer, converting, share, streams, or none
   --scenario NAME  half failures with only this scenario

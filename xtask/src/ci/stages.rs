@@ -156,6 +156,11 @@ pub const SOAK: &[Stage] = &[
          collect_new_topic,keep_offsets_above_final",
     ),
     Stage::new(
+        "rack-mutations",
+        60,
+        "cargo xtask sim --with cross-rack --groups none --detect skip_object_checksum",
+    ),
+    Stage::new(
         "table-mutations",
         60,
         "cargo xtask sim --with faults,tables --groups none --detect commit_table_before_put,add_aborted_rows,skip_table_holds,\

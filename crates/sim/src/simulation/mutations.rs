@@ -49,6 +49,7 @@ table! {
     purge_before_received: "compaction removes tombstones that a subscribed follower has not received";
     forget_purged_at_reset: "a follower does not adopt the purged end offset when it is reset";
     switch_stream_before_acknowledged: "a subscription changes its stream before all sent records are acknowledged";
+    skip_object_checksum: "a follower appends records from the store without comparing their checksum";
     acknowledge_before_high_watermark: "`acks=all` is answered on the leader's own sync";
     keep_epochs_after_restart: "a restarted broker keeps its leaderships in the same leader epochs";
     keep_isr_without_data: "a broker whose disk was replaced stays in in-sync sets";

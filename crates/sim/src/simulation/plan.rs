@@ -85,6 +85,8 @@ pub struct Plan {
     pub tier: Option<TierTimes>,
     /// The tables of these topics, and of those of the tier that lose records.
     pub tables: Vec<TablePlan>,
+    /// Whether the nodes are in three racks, and replicate all topics through the store.
+    pub has_racks: bool,
     /// Selects the topics that the clients use, by name.
     pub uses_topic: fn(&str) -> bool,
     settings: String,
@@ -210,6 +212,7 @@ impl Plan {
             plan.keep_defaults(&[TIME_LIMITS, TUNING].concat());
         }
         plan.has_reassignments = mix.has(Part::Reassignments);
+        plan.has_racks = mix.has(Part::CrossRack);
         // With two voters left, a lost disk would cost the quorum.
         plan.voter_changes &= !plan.wipes();
         plan
@@ -385,6 +388,7 @@ impl Plan {
             has_damage: false,
             tier: None,
             tables: Vec::new(),
+            has_racks: false,
             uses_topic: |name| {
                 !tier::is_losing(name) && !tier::is_undone(name) && !mirror::is_mirrored(name)
             },
@@ -460,6 +464,10 @@ impl Plan {
         }
         if self.default_min_isr() == 2 {
             text.push_str("min.insync.replicas=2\n");
+        }
+        if self.has_racks {
+            // A fourth node shares its rack, so that a leader has followers on both routes.
+            let _ = writeln!(text, "broker.rack=rack-{}\ncross.rack.replication=store", node % 3);
         }
         text.push_str(&self.settings);
         text

@@ -274,6 +274,10 @@ impl<S: Subscriber + for<'s> LookupSpan<'s>> Layer<S> for Events {
                 violation(format_args!("{host} reports its leader as incomplete:{rest}"));
             }
             "discarding committed records that the leader lacks" => count("discarded_committed"),
+            "enough traffic to replicate through the object store" => count("store_routes"),
+            "records are replicated directly for now, not through the object store" => {
+                count("store_fallbacks");
+            }
             _ => {}
         }
     }

@@ -19,6 +19,8 @@ pub enum Part {
     Tier,
     /// Iceberg tables, in the store of [`Self::Tier`].
     Tables,
+    /// Nodes in racks, which replicate through the store of [`Self::Tier`].
+    CrossRack,
     Mirror,
     /// The default time limits and sizes, instead of small ones.
     Defaults,
@@ -39,7 +41,7 @@ pub enum Part {
 }
 
 /// All parts, with their names on the command line and the share of the seeds that draw them.
-const PARTS: [(Part, &str, f64); 17] = [
+const PARTS: [(Part, &str, f64); 18] = [
     (Part::Faults, "faults", 0.9),
     (Part::CutLinks, "cut-links", 0.2),
     (Part::Damage, "damage", 0.25),
@@ -50,6 +52,7 @@ const PARTS: [(Part, &str, f64); 17] = [
     (Part::Tier, "tier", 0.3),
     // Of the seeds that have a store.
     (Part::Tables, "tables", 0.5),
+    (Part::CrossRack, "cross-rack", 0.5),
     (Part::Mirror, "mirror", 0.2),
     (Part::Defaults, "defaults", 0.15),
     (Part::WriteCaching, "write-caching", 0.2),
@@ -90,15 +93,17 @@ impl Mix {
             parts.retain(|part| *part != Part::WriteCaching);
         }
         if !parts.contains(&Part::Tier) {
-            parts.retain(|part| *part != Part::Tables);
+            parts.retain(|part| ![Part::Tables, Part::CrossRack].contains(part));
         }
 
         // These parts do not change the size of the cluster, or few seeds would have one node or four.
-        let is_maintenance = |part: &mut Part| PAST.contains(part) || *part == Part::Reassignments;
-        let maintenance: Vec<Part> = parts.extract_if(.., is_maintenance).collect();
+        let needs_cluster = |part: &mut Part| {
+            PAST.contains(part) || [Part::Reassignments, Part::CrossRack].contains(part)
+        };
+        let of_cluster: Vec<Part> = parts.extract_if(.., needs_cluster).collect();
         let mut mix = Self(parts);
         let nodes = nodes.unwrap_or_else(|| mix.nodes(seed));
-        mix.0.extend(maintenance.into_iter().filter(|part| part.allows(nodes)));
+        mix.0.extend(of_cluster.into_iter().filter(|part| part.allows(nodes)));
         mix
     }
 
@@ -114,7 +119,7 @@ impl Mix {
         };
         let names = list.split(',').filter(|name| *name != "none");
         let mut mix = Self(names.map(part).collect::<Result<_, _>>()?);
-        if mix.has(Part::Tables) {
+        if mix.has(Part::Tables) || mix.has(Part::CrossRack) {
             mix.0.push(Part::Tier);
         }
         if mix.has(Part::SlowDisks) {
@@ -161,7 +166,9 @@ impl Part {
     fn allows(self, nodes: u64) -> bool {
         match self {
             Self::Damage | Self::HalfFailures | Self::SlowDisks => nodes == 3,
-            Self::CutLinks | Self::WriteCaching | Self::Reassignments => nodes >= 3,
+            Self::CutLinks | Self::WriteCaching | Self::Reassignments | Self::CrossRack => {
+                nodes >= 3
+            }
             _ if PAST.contains(&self) => nodes == 3,
             _ => true,
         }

@@ -75,13 +75,11 @@ pub fn is_collected(tier: &Tier, since_ms: i64) -> Checked {
         return Err(format!("the catalogs are {oldest:?} to {newest:?}, after {since_ms}"));
     }
     let reachable = reachable(tier, cluster, &newest)?;
-    let data = names::data(cluster);
-    match tier
-        .store
-        .names()
-        .iter()
-        .find(|name| name.starts_with(&data) && !reachable.contains(*name))
-    {
+    let folders = [names::data(cluster), names::replication(cluster)];
+    let is_garbage = |name: &&String| {
+        folders.iter().any(|folder| name.starts_with(folder)) && !reachable.contains(*name)
+    };
+    match tier.store.names().iter().find(is_garbage) {
         Some(name) => Err(format!("the unreachable object {name} remains after {newest:?}")),
         None => Ok(()),
     }
