@@ -53,6 +53,7 @@ def render(values="", *options, chart=CHART):
         ("httpProxy: {enabled: true}", '"containerPort": 8082'),
         ("{httpProxy: {enabled: true}, protocol: SASL_SSL}", "http.proxy.listener=https://:8082"),
         ("rackLabel: zone", '"serviceAccountName": "kafka"'),
+        ("rackLabel: zone", "replica.selector.class=org.apache.kafka.common.replica.RackAwareReplicaSelector"),
         ("{serviceMonitor: {enabled: true}, prometheusRule: {enabled: true}}", '"alert": "ChronikUnreachable"'),
         ("existingSecret: own", '{"key": "secret", "name": "own"}'),
         ("setup: {x-week: &week {retention.ms: 6.048e+08}, topics: [{name: a, config: *week}]}", "604800000"),

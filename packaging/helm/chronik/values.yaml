@@ -103,7 +103,8 @@ httpProxy:
   enabled: false
 
 # Sets broker.rack to this label of the machine, such as topology.kubernetes.io/zone, so that the replicas of a partition are
-# in different zones. The chart then creates a ClusterRole that reads nodes.
+# in different zones, and consumers with client.rack read in their own zone. The chart then creates a ClusterRole that reads
+# nodes.
 rackLabel: ""
 
 nodeSelector: {}

@@ -22,6 +22,9 @@ stringData:
     min.insync.replicas={{ ternary 2 1 (ge (int .Values.replicaCount) 3) }}
     auto.partition.rebalance.enable=true
     auto.partition.rebalance.dead.broker.ms=-1
+    {{- if .Values.rackLabel }}
+    replica.selector.class=org.apache.kafka.common.replica.RackAwareReplicaSelector
+    {{- end }}
     {{- if include "chronik.setup" . }}
     setup.file=/etc/chronik/setup.yaml
     {{- end }}
