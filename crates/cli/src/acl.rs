@@ -11,15 +11,15 @@ use crate::{context::Context, failure::Result};
 /// A command for access control entries.
 #[derive(Debug, Subcommand)]
 pub enum AclCommand {
-    /// List entries
+    /// List ACLs
     #[command(visible_alias = "ls")]
     List(list::ListArgs),
     /// Allow a user, group or role an operation, or deny it
     Grant(change::GrantArgs),
-    /// Remove entries of a user, group or role
+    /// Remove ACLs of a user, group or role
     #[command(visible_alias = "rm")]
     Revoke(change::RevokeArgs),
-    /// Show whether a user may perform an operation, and the entry that decides
+    /// Show whether a user may perform an operation, and the ACL that decides
     Explain(explain::ExplainArgs),
 }
 

@@ -94,7 +94,7 @@ pub enum Command {
     /// List, create, change and delete topics
     #[command(subcommand, alias = "topics")]
     Topic(TopicCommand),
-    /// Create and change topics, users, roles, rights, quotas, group settings and schemas so that they match a file
+    /// Create and change topics, users, roles, ACLs, quotas, group settings and schemas so that they match a file
     #[command(after_help = apply::HELP)]
     Apply(ApplyArgs),
     /// Write records to a topic
@@ -133,10 +133,10 @@ pub enum Command {
     /// Show the Iceberg tables of topics, and connect a reader
     #[command(subcommand)]
     Table(TableCommand),
-    /// Show and change the rights of users, groups and roles
+    /// Show and change ACLs: the permissions of users, groups and roles
     #[command(subcommand, alias = "acls")]
     Acl(AclCommand),
-    /// Manage roles, which give the same rights to several users and groups
+    /// Manage roles (RBAC), which give the same permissions to several users and groups
     #[command(subcommand, alias = "roles")]
     Role(RoleCommand),
     /// Manage users with SCRAM passwords
@@ -159,7 +159,7 @@ pub enum Command {
     /// Manage named clusters
     #[command(alias = "profiles")]
     Profile(ProfileArgs),
-    /// Log in at the identity provider of a profile
+    /// Log in at the identity provider of a profile (SSO)
     Login(LoginArgs),
     /// End the login of a profile
     Logout,

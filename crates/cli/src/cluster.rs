@@ -57,7 +57,7 @@ pub enum ClusterCommand {
     Remove(remove::RemoveArgs),
     /// Print the version of each node, and the feature levels of the cluster
     Versions,
-    /// Raise all features after all nodes are upgraded; there is no way back afterwards
+    /// Raise all features after all nodes are upgraded; you cannot downgrade afterwards
     FinishUpgrade(upgrade::FinishArgs),
 }
 

@@ -35,7 +35,7 @@ pub struct LoginArgs {
     /// Further parameters of the login, separated by spaces, such as audience=API for Auth0
     #[arg(long, value_name = "NAME=VALUE")]
     parameters: Option<String>,
-    /// Certificate of the provider's authority, if the operating system does not trust it
+    /// Certificate of the provider's CA, if the operating system does not trust it
     #[arg(long, value_name = "FILE")]
     ca: Option<String>,
     /// Only print the address of the login page

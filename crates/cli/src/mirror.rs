@@ -45,7 +45,7 @@ pub enum MirrorCommand {
     Verify(verify::VerifyArgs),
     /// Show the users, groups and topics that have not moved, and suggest an order for them
     Plan(plan::PlanArgs),
-    /// Move one application: take the last offsets of its groups, promote its topics, and make the rights of its users local
+    /// Move one application: take the last offsets of its groups, promote its topics, and make the permissions of its users local
     Move(application::MoveArgs),
     /// Make the topics writable when nothing can be lost; waits for the producers and consumers of the source to stop
     Promote(cutover::PromoteArgs),
@@ -57,9 +57,9 @@ pub enum MirrorCommand {
         #[arg(long)]
         dry_run: bool,
     },
-    /// Let a group or a user follow the source again after a rehearsal or a wrong move; replaces its offsets or rights
+    /// Let a group or a user follow the source again after a rehearsal or a wrong move; replaces its offsets or permissions
     Follow(follow::FollowArgs),
-    /// Change the source, the selected topics or the rate
+    /// Change the source, the selected topics or the throughput limit
     Alter(change::AlterArgs),
     /// Stop all requests to the source
     Pause(Target),

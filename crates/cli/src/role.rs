@@ -14,21 +14,21 @@ pub enum RoleCommand {
     /// List roles with their members
     #[command(visible_alias = "ls")]
     List,
-    /// Show the members and the rights of a role
+    /// Show the members and the permissions of a role
     Describe {
         /// The name of the role
         #[arg(value_parser = parse_name)]
         role: String,
     },
-    /// Show the user, the groups and the roles of your own login
+    /// Show your own user name, groups and roles
     Mine,
-    /// Create a role; `chronik acl grant Role:NAME …` gives it rights
+    /// Create a role; `chronik acl grant Role:NAME …` gives it permissions
     Create(change::CreateArgs),
     /// Add users and groups to a role
     Add(change::MemberArgs),
     /// Remove users and groups from a role
     Remove(change::MemberArgs),
-    /// Delete a role; its access control entries remain
+    /// Delete a role; its ACLs remain
     Delete(change::DeleteArgs),
 }
 

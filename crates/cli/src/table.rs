@@ -85,7 +85,7 @@ pub enum TableCommand {
         #[command(flatten)]
         options: ChangeArgs,
     },
-    /// Remove the rows with a key or a value from the files of a table, for good
+    /// Remove the rows with a key or a value from the files of a table, for good (GDPR)
     Erase(erase::EraseArgs),
     /// Print the settings with which a reader finds the tables, as c.topics.TOPIC
     Connect {
@@ -95,7 +95,7 @@ pub enum TableCommand {
         /// The address at which the reader reaches the console of a node, for example through a proxy
         #[arg(long, value_name = "URL", env = "CHRONIK_CONSOLE", hide_env = true, value_parser = parse_url)]
         console: Option<String>,
-        /// The login of the reader; with `provider`, it requests its tokens itself [default: as this command logs in]
+        /// How the reader authenticates; with `provider`, it requests its tokens itself [default: as this command does]
         #[arg(long, value_parser = PossibleValuesParser::new(ReaderLogin::ALL.map(ReaderLogin::name)).try_map(login_named))]
         login: Option<ReaderLogin>,
     },

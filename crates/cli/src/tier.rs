@@ -54,7 +54,7 @@ pub enum TierCommand {
     },
     /// Upload all records now, and return when everything up to now is in the backup
     Sync(sync::SyncArgs),
-    /// Fill this empty cluster with the topics, groups, schemas and rights of another one in the store
+    /// Fill this empty cluster with the topics, groups, schemas and ACLs of another one in the store
     Restore(restore::RestoreArgs),
     /// Let consumers skip exactly the offsets of a topic whose objects are lost, and that the disks do not have
     GiveUp {

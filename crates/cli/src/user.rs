@@ -24,7 +24,7 @@ pub enum UserCommand {
     Password(change::PasswordArgs),
     /// End all access of a user at once
     Block(block::BlockArgs),
-    /// Give a blocked user its rights back
+    /// Give a blocked user its permissions back
     Unblock(block::BlockArgs),
 }
 

@@ -22,7 +22,7 @@ use crate::{
     output::{fail_if_any, join, note, print},
 };
 
-/// Add, remove and list access control entries.
+/// Add, remove and list ACLs.
 #[derive(Parser)]
 #[command(group(ArgGroup::new("action").required(true)))]
 pub(crate) struct Args {
@@ -48,7 +48,7 @@ pub(crate) struct Args {
     user_principal: Vec<String>,
     #[arg(long)]
     cluster: bool,
-    /// literal or prefixed; with --list and --remove also any (both), or match (all entries that apply to the name)
+    /// literal or prefixed; with --list and --remove also any (both), or match (all ACLs that apply to the name)
     #[arg(long, default_value = "literal", value_parser = parse_pattern)]
     resource_pattern_type: PatternFilter,
 
@@ -60,7 +60,7 @@ pub(crate) struct Args {
     allow_host: Vec<String>,
     #[arg(long, requires = "deny_principal")]
     deny_host: Vec<String>,
-    /// With --list, only the entries of this principal
+    /// With --list, only the ACLs of this principal
     #[arg(long, value_parser = parse_principal, conflicts_with_all = ["add", "remove"])]
     principal: Vec<String>,
 

@@ -36,7 +36,7 @@ pub struct GrantArgs {
     #[arg(long, value_name = "ADDRESS", value_parser = parse_host)]
     #[arg(default_value = WILDCARD, hide_default_value = true)]
     host: String,
-    /// Deny the operation, even if another entry allows it
+    /// Deny the operation, even if another ACL allows it
     #[arg(long)]
     deny: bool,
     #[command(flatten)]
@@ -46,19 +46,19 @@ pub struct GrantArgs {
 /// Arguments of `acl revoke`.
 #[derive(Args, Debug)]
 pub struct RevokeArgs {
-    /// The user, Group:NAME or Role:NAME, as in the entries
+    /// The user, Group:NAME or Role:NAME, as in the ACLs
     #[arg(value_parser = parse_stored_principal)]
     user: String,
-    /// Only entries for these operations
+    /// Only ACLs for these operations
     #[arg(value_parser = parse_operation, value_delimiter = ',', num_args = 1)]
     operation: Vec<Operation>,
-    /// Only entries with exactly this resource, such as topic:orders*
+    /// Only ACLs with exactly this resource, such as topic:orders*
     #[arg(long = "on", value_name = "RESOURCE")]
     resource: Option<Resource>,
-    /// Only entries for exactly this IP address or range; * for those without one
+    /// Only ACLs for exactly this IP address or range; * for those without one
     #[arg(long, value_name = "ADDRESS")]
     host: Option<String>,
-    /// Remove entries that deny operations, instead of those that allow them
+    /// Remove ACLs that deny operations, instead of those that allow them
     #[arg(long)]
     deny: bool,
     #[command(flatten)]

@@ -17,7 +17,7 @@ use crate::{
 /// Arguments of `acl explain`.
 #[derive(Args, Debug)]
 pub struct ExplainArgs {
-    /// The user; Group:NAME or Role:NAME for a member without other rights
+    /// The user; Group:NAME or Role:NAME for a member without other permissions
     #[arg(value_parser = parse_principal)]
     user: String,
     /// The operation, such as read
@@ -25,7 +25,7 @@ pub struct ExplainArgs {
     operation: Operation,
     /// The resource, such as topic:orders
     resource: Resource,
-    /// The IP address of the client; without it, entries for certain addresses do not apply
+    /// The IP address of the client; without it, ACLs for certain addresses do not apply
     #[arg(long, value_name = "ADDRESS")]
     host: Option<IpAddr>,
     /// A group in the token of the user; can be repeated

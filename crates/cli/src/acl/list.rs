@@ -14,10 +14,10 @@ use crate::{
 /// Arguments of `acl list`.
 #[derive(Args, Debug)]
 pub struct ListArgs {
-    /// Only entries of this user, Group:NAME or Role:NAME
+    /// Only ACLs of this user, Group:NAME or Role:NAME
     #[arg(value_parser = parse_stored_principal)]
     user: Option<String>,
-    /// Only entries that apply to this resource, such as topic:orders
+    /// Only ACLs that apply to this resource, such as topic:orders
     #[arg(long, value_name = "RESOURCE")]
     on: Option<Resource>,
 }

@@ -34,7 +34,7 @@ pub struct MoveArgs {
     /// A topic that the application writes, which is promoted; can be repeated
     #[arg(long = "topic", group = "application", value_name = "TOPIC", add = ArgValueCandidates::new(completion::topics))]
     topics: Vec<String>,
-    /// Only show the rights that would become local, and what the move would wait for
+    /// Only show the permissions that would become local, and what the move would wait for
     #[arg(long, conflicts_with = "wait")]
     dry_run: bool,
     /// Keep the offsets that groups have committed here, although the source has others

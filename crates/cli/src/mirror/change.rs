@@ -25,7 +25,7 @@ use crate::{
 pub struct AlterArgs {
     #[command(flatten)]
     target: Target,
-    /// New addresses or a profile of the same source; replaces the certificates and the login too
+    /// New addresses or a profile of the same source; also replaces certificates and credentials
     #[arg(long, group = "change", value_name = "HOST:PORT,…|PROFILE", add = ArgValueCandidates::new(profile::candidates))]
     from: Option<String>,
     /// Replace the regular expressions for new topics to copy; '' selects all. Copied topics continue

@@ -18,7 +18,7 @@ pub struct FollowArgs {
     /// The group; it must have no members in this cluster
     #[arg(required_unless_present = "users", add = ArgValueCandidates::new(completion::groups))]
     group: Option<String>,
-    /// A moved user, Group:NAME or Role:NAME, which gets the rights that it has in the source; can be repeated
+    /// A moved user, Group:NAME or Role:NAME, which gets the permissions that it has in the source; can be repeated
     #[arg(long = "user", value_name = "USER", value_parser = parse_principal, conflicts_with = "group")]
     users: Vec<String>,
     /// Only show what would change

@@ -20,7 +20,7 @@ const HELP: &str = "--from takes HOST:PORT, or a profile with TLS and a login (`
 /// What a new mirror copies.
 #[derive(Args, Debug)]
 pub(super) struct CopyArgs {
-    /// The cluster to copy, which is only read: its addresses, or a profile with TLS and a login
+    /// The cluster to copy, which is only read: its addresses, or a profile with TLS and SASL
     #[arg(long, value_name = "HOST:PORT,…|PROFILE", add = ArgValueCandidates::new(profile::candidates))]
     pub from: String,
     /// Copy only topics whose whole name matches a regular expression; can be repeated

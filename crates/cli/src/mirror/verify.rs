@@ -29,7 +29,7 @@ pub struct VerifyArgs {
     /// Only these topics, without ACLs and quotas
     #[arg(value_name = "TOPIC", add = ArgValueCandidates::new(completion::topics))]
     topics: Vec<String>,
-    /// Addresses or a profile of the source; required if it has TLS or a login, which the cluster does not reveal
+    /// Addresses or a profile of the source; required if it needs TLS or credentials, which the cluster does not reveal
     #[arg(long, value_name = "HOST:PORT,…|PROFILE", add = ArgValueCandidates::new(profile::candidates))]
     from: Option<String>,
 }

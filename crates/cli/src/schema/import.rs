@@ -27,7 +27,7 @@ pub(super) struct ImportArgs {
     /// The registry to copy, which is only read; it can contain USER:PASSWORD@
     #[arg(required_unless_present = "from_profile")]
     url: Option<String>,
-    /// Copy the registry of this profile, with its login and certificates
+    /// Copy the registry of this profile, with its credentials and certificates
     #[arg(long, value_name = "NAME", add = ArgValueCandidates::new(profile::candidates))]
     from_profile: Option<String>,
     /// Accept no schemas of clients afterwards, because the source still assigns IDs
