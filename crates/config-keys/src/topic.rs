@@ -157,7 +157,7 @@ topic_table! {
     "table.history.ms": Long = Some("86400000"), AtLeast(0), ["table.history.ms" SAME],
         "The time for which a snapshot stays after the next one, for time travel and for streams that resume.";
     "table.mode": String = Some("auto"), OneOf(&["auto", "append", "latest", "debezium"]), [],
-        "The rows of a new table: each record (append), the last one of each key (latest), or the state after change events (debezium). auto is latest for a compacted topic, and otherwise append.";
+        "The rows of a new table: each record (append), the last one of each key (latest), or the state after CDC events (debezium). auto is latest for a compacted topic, and otherwise append.";
     "table.partition.by": String = Some("day"), TablePartitioning, [],
         "The partitions of a new table with the mode append: day or hour of the timestamps of the records, day(COLUMN), hour(COLUMN), identity(COLUMN), or none.";
     "table.retention.ms": Long = Some("-1"), AtLeast(-1), [],

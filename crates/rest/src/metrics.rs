@@ -31,7 +31,7 @@ impl Metrics {
     pub fn register(registry: &mut Registry) -> Self {
         let registry = registry.sub_registry_with_prefix("chronik");
         let metrics = Self::default();
-        let help = "Requests to the HTTP proxy after their login, by route and status";
+        let help = "Authenticated requests to the HTTP proxy, by route and status";
         registry.register("http_proxy_requests", help, metrics.requests.clone());
         let help = "Records that the HTTP proxy has stored";
         registry.register("http_proxy_records_written", help, metrics.records_written.clone());

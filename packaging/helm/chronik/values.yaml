@@ -21,7 +21,7 @@ imagePullSecrets: []
 # The security protocol of the listener for clients: PLAINTEXT, SSL, SASL_PLAINTEXT or SASL_SSL.
 protocol: PLAINTEXT
 
-# Further lines of server.properties, the same for all nodes. Example for TLS and logins:
+# Further lines of server.properties, the same for all nodes. Example for TLS and authentication:
 #   ssl.keystore.location=/etc/chronik/files/server.pem
 #   sasl.enabled.mechanisms=SCRAM-SHA-512
 #   authorizer.class.name=org.apache.kafka.metadata.authorizer.StandardAuthorizer
@@ -38,8 +38,8 @@ setup: {}
 # nodes needs the names that the notes of the installation show.
 filesSecret: ""
 
-# The name of a file in that Secret with the client properties of a super user. With TLS or logins, a lower replicaCount
-# needs it.
+# The name of a file in that Secret with the client properties of a super user. With TLS or authentication, a lower
+# replicaCount needs it.
 adminProperties: ""
 
 # The secret that the nodes share, at least 32 characters. Empty: created by the first installation and kept by upgrades.
@@ -97,7 +97,7 @@ external:
   annotations: {}
   loadBalancerSourceRanges: []
 
-# Serves records over HTTP at port 8082 of the Service for clients. It needs the same logins as Kafka's clients, and uses
+# Serves records over HTTP at port 8082 of the Service for clients, with the authentication of Kafka's clients. It uses
 # TLS if the protocol does.
 httpProxy:
   enabled: false

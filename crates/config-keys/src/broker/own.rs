@@ -25,11 +25,11 @@ broker_table! { OWN;
     "slow.disk.exclusion.enable": Bool = Some("true"), Any, ClusterWide,
         "Whether a broker whose disk is much slower than those of the others hands over its leaderships, and leaves the in-sync sets that do not need it.";
     "bulk.write.pacing.enable": Bool = Some("true"), Any, ClusterWide,
-        "Whether heavy topics, flushes and copies of replicas give way to light topics on the same disk, with small writes and a limited rate.";
+        "Whether heavy topics, flushes and copies of replicas give way to light topics on the same disk, with small writes and a limited throughput.";
     "super.users": String = Some(""), Any, ReadOnly,
-        "The users with all rights, as User:NAME, separated by semicolons.";
+        "The users with all permissions, as User:NAME, separated by semicolons.";
     "allow.everyone.if.no.acl.found": Bool = Some("false"), Any, ReadOnly,
-        "Whether every client can use resources without access control entries.";
+        "Whether every client can use resources without ACLs.";
     "sasl.oauthbearer.groups.claim.name": String = None, Any, ReadOnly,
         "The claim of a token with the groups of its user, such as groups or realm_access.roles. Without it, tokens have no groups.";
     "bootstrap.scram.credentials": Password = None, Any, ReadOnly,
@@ -55,11 +55,11 @@ broker_table! { OWN;
     "admin.metrics.series.max": Int = Some("2000"), AtLeast(0), ReadOnly,
         "The number of topics, partitions or pairs of group and topic that have their own series in each metric. The others are summed in the series (other).";
     "console.public": Bool = Some("false"), Any, ReadOnly,
-        "Whether other hosts can use the web console without a login. Only for temporary containers whose clients need no login.";
+        "Whether other hosts can use the web console without authentication. Only for temporary containers whose clients need no authentication.";
     "console.mode": String = Some("full"), OneOf(&["full", "read-only", "off"]), ReadOnly,
         "Whether the web console on the admin listener can change the cluster (full), can only show it (read-only), or does not exist (off).";
     "console.oidc.issuer": String = None, Any, ReadOnly,
-        "The URL of the OpenID Connect provider at which users of the web console log in. Its access tokens must be accepted by a listener with OAUTHBEARER.";
+        "The URL of the OpenID Connect provider at which users of the web console log in (SSO). Its access tokens must be accepted by a listener with OAUTHBEARER.";
     "console.oidc.client.id": String = None, Any, ReadOnly,
         "The client ID of the web console at the OpenID Connect provider.";
     "console.oidc.client.secret": Password = None, Any, ReadOnly,
@@ -69,13 +69,13 @@ broker_table! { OWN;
     "console.oidc.parameters": String = None, Any, ReadOnly,
         "Further parameters of the login request of the web console, as NAME=VALUE separated by spaces. Auth0 issues signed tokens only with audience=API.";
     "http.trusted.proxies": List = Some(""), Any, ReadOnly,
-        "The IP addresses or ranges of the proxies in front of the HTTP listeners. The header X-Forwarded-For of their requests names the client, for rights, quotas and the audit log.";
+        "The IP addresses or ranges of the proxies in front of the HTTP listeners. The header X-Forwarded-For of their requests names the client, for ACLs, quotas and the audit log.";
     "connect.cluster.NAME.urls": List = None, Any, ReadOnly,
         "The URLs of the workers of a Kafka Connect cluster, which the console manages and the nodes watch. NAME is a name of your choice, without dots.";
     "connect.cluster.NAME.basic.auth.user.info": Password = None, Any, ReadOnly,
-        "The login at those workers, as USER:PASSWORD.";
+        "The credentials for those workers, as USER:PASSWORD.";
     "connect.cluster.NAME.bearer.auth.token": Password = None, Any, ReadOnly,
-        "A token in place of that login.";
+        "A token in place of those credentials.";
     "connect.cluster.NAME.ssl.truststore.location": String = None, Any, ReadOnly,
         "A PEM, PKCS12 or JKS file with the certificates that are trusted for those workers. Default: those of the operating system.";
     "connect.cluster.NAME.ssl.truststore.password": Password = None, Any, ReadOnly,
@@ -141,7 +141,7 @@ broker_table! { OWN;
     "table.threads": Int = None, AtLeast(1), ReadOnly,
         "The threads that encode and merge the files of tables, with low priority. Default: a quarter of the cores, at least one.";
     "table.access": String = Some("broker"), OneOf(&["broker", "direct"]), ReadOnly,
-        "How readers get the files of tables: from the broker, under the rights on the topic, or directly from the S3 bucket, with their own keys.";
+        "How readers get the files of tables: from the broker, under the ACLs of the topic, or directly from the S3 bucket, with their own keys.";
     "memory.table.bytes": Long = Some("268435456"), AtLeast(4194304), ReadOnly,
         "Memory for the files of tables that are being written; each of two tables at a time has half of it. The default is at most 1/8 of the machine's memory.";
     "memory.http.bytes": Long = Some("134217728"), AtLeast(1048576), ReadOnly,
@@ -149,7 +149,7 @@ broker_table! { OWN;
     "memory.request.bytes": Long = None, AtLeast(1048576), ReadOnly,
         "Memory for requests that are being received and handled. Default: 1/16 of the machine's memory, at most 1 GiB.";
     "memory.unflushed.bytes": Long = None, AtLeast(1048576), ReadOnly,
-        "Memory for records that are not yet in segment files; appends wait while it is full. Each data directory with a journal has an equal part. Default: 32 MiB for each worker thread, from 256 MiB to 1 GiB, and at most 1/8 of the machine's memory.";
+        "Memory for records that are not yet in segment files; appends wait while it is full (backpressure). Each data directory with a journal has an equal part. Default: 32 MiB for each worker thread, from 256 MiB to 1 GiB, and at most 1/8 of the machine's memory.";
     "memory.cached.bytes": Long = Some("33554432"), AtLeast(0), ReadOnly,
         "Memory for recent records that are already in segment files; older records are read through the page cache. The default is at most 1/16 of the machine's memory.";
     "memory.decompressed.batch.max.bytes": Int = Some("104857600"), AtLeast(1048576), ReadOnly,
@@ -163,7 +163,7 @@ broker_table! { OWN;
     "producer.id.max.count.per.partition": Int = Some("100000"), AtLeast(1), ReadOnly,
         "The maximum number of idempotent and transactional producers of a partition. At the limit, those that were idle for five minutes are forgotten, or new ones are refused.";
     "audit.enable": Bool = Some("false"), Any, ReadOnly,
-        "Write logins, denied requests and administrative changes to the topic __chronik_audit.";
+        "Audit authentications, denials and administrative changes in the topic __chronik_audit.";
     "log.open.files.max": Int = Some("4096"), AtLeast(16), ReadOnly,
         "The maximum number of open segment files.";
 }

@@ -5,11 +5,11 @@ use crate::types::ConfigKey;
 
 broker_table! { SECURITY;
     "authorizer.class.name": String = Some(""), Any, ReadOnly,
-        "The class of the authorizer; empty disables access control.";
+        "The class of the authorizer; empty disables authorization.";
     "principal.builder.class": Class = None, Any, Static,
-        "Only Kafka's own class is accepted on a node with TLS, logins or access control: Java classes cannot be loaded.";
+        "Only Kafka's own class is accepted on a node with TLS, authentication or authorization: Java classes cannot be loaded.";
     "security.providers": String = None, Any, ReadOnly,
-        "Must be empty on a node with TLS, logins or access control: Java classes cannot be loaded.";
+        "Must be empty on a node with TLS, authentication or authorization: Java classes cannot be loaded.";
     "connections.max.reauth.ms": Long = Some("0"), Any, ReadOnly,
         "The time after which a client must authenticate again; 0 disables it.";
     "delegation.token.secret.key": Password = None, Any, ReadOnly,
@@ -129,17 +129,17 @@ broker_table! { SECURITY;
     "ssl.cipher.suites": List = Some(""), Any, Static,
         "The enabled cipher suites; empty uses the default of the TLS library.";
     "ssl.client.auth": String = Some("none"), OneOf(&["required", "requested", "none"]), Static,
-        "Client authentication by certificate: required, requested or none.";
+        "Client authentication by certificate (mTLS): required, requested or none.";
     "ssl.enabled.protocols": List = Some("TLSv1.2,TLSv1.3"), Any, Static,
         "The enabled TLS versions.";
     "ssl.endpoint.identification.algorithm": String = Some("https"), Any, PerBroker,
         "Accepted for compatibility: a node accepts the certificate of another one only if its principal is in super.users, whatever its host.";
     "ssl.engine.factory.class": Class = None, Any, Static,
-        "Only Kafka's own class is accepted on a node with TLS, logins or access control: Java classes cannot be loaded.";
+        "Only Kafka's own class is accepted on a node with TLS, authentication or authorization: Java classes cannot be loaded.";
     "ssl.key.password": Password = None, Any, Static,
         "The password of the private key.";
     "ssl.keymanager.algorithm": String = Some("SunX509"), Any, Static,
-        "Only Java's own algorithms are accepted on a node with TLS, logins or access control.";
+        "With TLS, authentication or authorization, only Java's own algorithms are accepted.";
     "ssl.keystore.certificate.chain": Password = None, Any, Static,
         "The certificate chain, in PEM format.";
     "ssl.keystore.key": Password = None, Any, Static,
@@ -155,11 +155,11 @@ broker_table! { SECURITY;
     "ssl.protocol": String = Some("TLSv1.3"), Any, PerBroker,
         "Accepted for compatibility: ssl.enabled.protocols determines the versions.";
     "ssl.provider": String = None, Any, Static,
-        "Only Java's default, SunJSSE, is accepted on a node with TLS, logins or access control.";
+        "With TLS, authentication or authorization, only Java's default, SunJSSE, is accepted.";
     "ssl.secure.random.implementation": String = None, Any, PerBroker,
         "Accepted for compatibility: TLS uses the generator of its library, which the operating system seeds.";
     "ssl.trustmanager.algorithm": String = Some("PKIX"), Any, Static,
-        "Only Java's own algorithms are accepted on a node with TLS, logins or access control.";
+        "With TLS, authentication or authorization, only Java's own algorithms are accepted.";
     "ssl.truststore.certificates": Password = None, Any, Static,
         "The trusted certificates, in PEM format.";
     "ssl.truststore.location": String = None, Any, Static,

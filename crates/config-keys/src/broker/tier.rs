@@ -83,7 +83,7 @@ broker_table! { TIER;
     "remote.log.storage.key.file": String = None, Any, ReadOnly,
         "The JSON file with the key of a service account for Google Cloud Storage.";
     "remote.log.storage.ca.location": String = None, Any, ReadOnly,
-        "A file with the only certificates that the client of the store trusts: those of authorities, or of the server itself. For S3, the default is AWS_CA_BUNDLE; otherwise those of the operating system.";
+        "A file with the only certificates that the client of the store trusts: those of CAs, or of the server itself. For S3, the default is AWS_CA_BUNDLE; otherwise those of the operating system.";
     "remote.log.storage.addressing": String = Some("auto"), OneOf(&["auto", "path", "virtual"]), ReadOnly,
         "Whether the name of an S3 bucket is in the path or in the host name (virtual). auto uses the host name only without an endpoint, and for a name without dots.";
     "remote.log.storage.checksum": String = Some("auto"), OneOf(&["auto", "sha256", "none"]), ReadOnly,

@@ -117,7 +117,7 @@ impl Collector for StorageMetrics {
         let stalled = self.storage.flush_stalled_for().as_secs();
         gauge(&mut encoder, "flush_stalled", help, Some(&Unit::Seconds), stalled)?;
         let help =
-            "Volumes that limit the rate of bulk writes, because these have delayed light topics";
+            "Volumes that limit the throughput of bulk writes, because these delay light topics";
         gauge(&mut encoder, "paced_volumes", help, None, stats.paced_volumes)?;
         gauge(&mut encoder, "open_logs", "Open logs", None, bytes(stats.open_logs))?;
         let help = "Logs that wait for a compaction";
