@@ -38,7 +38,7 @@ const PAGES = [
   // The page has only the first rows of its list, and new keys change which those are.
   ["configuration", "/configuration", /^[a-z]+(\.[a-z]+)+$/],
   ["events", "/events", /ABOUT|No event was recorded/],
-  ["access-open", "/access", /does not check rights/],
+  ["access-open", "/access", /does not check permissions/],
   ["missing", "/nonsense", /Page not found/],
 ];
 
@@ -663,10 +663,10 @@ async function manageRights(page) {
   });
   await page.getByText("! Denied").waitFor({ timeout: WAIT_MS });
   await page.keyboard.press("Escape");
-  await page.getByRole("button", { name: "Revoke a right of User:<b>" }).click();
+  await page.getByRole("button", { name: "Revoke a permission of User:<b>" }).click();
   await complete(page, { fields: {}, command: /^chronik acl revoke 'User:<b>eve/, action: "Remove" });
-  await page.getByText("Removed an entry").waitFor({ timeout: WAIT_MS });
-  await page.getByText("2 entries").waitFor({ timeout: WAIT_MS });
+  await page.getByText("Removed an ACL").waitFor({ timeout: WAIT_MS });
+  await page.getByText("2 ACLs").waitFor({ timeout: WAIT_MS });
 }
 
 /** @param {import("playwright-core").Page} page */

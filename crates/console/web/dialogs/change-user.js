@@ -30,7 +30,7 @@ export function CreateUser({ saved }) {
     children: [
       use(Field, { label: "Name", value: user, change: setUser }),
       use(Field, { label: "Password", value: password, change: setPassword, input: SECRET }),
-      el("p", { class: "quiet" }, "A new user has no rights until an entry allows an operation."),
+      el("p", { class: "quiet" }, "A new user has no permissions until an ACL allows an operation."),
     ],
   });
 }
@@ -82,7 +82,7 @@ function DeleteUser({ user, saved }) {
     command: command("user", "delete", user),
     run,
     children: [
-      el("p", null, "The connections of this user are closed, and the password cannot be restored. Access control entries remain."),
+      el("p", null, "The connections of this user are closed, and the password cannot be restored. Its ACLs remain."),
       use(Field, { label: "Type the name of the user to delete it", value: name, change: setName }),
     ],
   });

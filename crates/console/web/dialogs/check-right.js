@@ -57,6 +57,6 @@ export function CheckRight() {
 function result({ allowed, reason, entry }) {
   return [
     el("p", { class: allowed ? "good" : "bad" }, el("strong", null, allowed ? "Allowed" : "! Denied")),
-    el("p", null, entry ? ["This entry decides: ", el("code", null, reason)] : `${reason.charAt(0).toUpperCase()}${reason.slice(1)}.`),
+    el("p", null, entry ? ["This ACL decides: ", el("code", null, reason)] : `${reason.charAt(0).toUpperCase()}${reason.slice(1)}.`),
   ];
 }

@@ -69,7 +69,7 @@ export function GrantRight({ saved }) {
         value: deny ? "deny" : "allow",
         options: [
           ["allow", "Allow"],
-          ["deny", "Deny, even if another entry allows it"],
+          ["deny", "Deny, even if another ACL allows it"],
         ],
         change: (value) => setDeny(value === "deny"),
       }),

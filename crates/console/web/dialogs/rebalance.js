@@ -51,7 +51,7 @@ export function Rebalance() {
           label: "Throttle",
           value: throttle,
           change: setThrottle,
-          hint: "For each node and second. It must be above the rate of new records.",
+          hint: "For each node and second. It must be above the throughput of the producers.",
         }),
     ]),
   });

@@ -14,13 +14,13 @@ export function RevokeRight({ entry, saved }) {
   const run = async () => {
     await send("DELETE", "/acls", entry);
     saved();
-    return `Removed an entry of ${principal}.`;
+    return `Removed an ACL of ${principal}.`;
   };
   const effect = denies
-    ? "Afterwards, other entries decide about this operation."
-    : "Clients lose this right at once, unless another entry allows it.";
+    ? "Afterwards, other ACLs decide about this operation."
+    : "Clients lose this permission at once, unless another ACL allows it.";
   return use(Dialog, {
-    title: "Remove entry",
+    title: "Remove ACL",
     action: "Remove",
     danger: true,
     ready: dryRun.value !== null,

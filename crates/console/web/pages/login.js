@@ -48,7 +48,7 @@ export function Login() {
           { type: "button", class: acceptsPasswords ? "" : "main", onClick: () => loginAtProvider().catch(setFailed) },
           `Log in with ${provider}`,
         ),
-      el("p", { class: "label" }, "The console uses the users and access rights of the cluster."),
+      el("p", { class: "label" }, "The console uses the users and permissions of the cluster."),
     ),
   );
 }

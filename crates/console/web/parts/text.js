@@ -20,7 +20,7 @@ export function Readable({ text }) {
   return readable(text).map((part) => (part.escaped ? el("span", { class: "escaped" }, part.text) : part.text));
 }
 
-/** A readable text in which each address such as docs/cluster.md#voters links to the manual. @param {{ text: string }} properties */
+/** A readable text in which each address such as docs/cluster.md#failover links to the manual. @param {{ text: string }} properties */
 export function WithManualLinks({ text }) {
   const link = (/** @type {string} */ address) => el("a", { href: address.replace("docs", "/manual"), target: "manual", class: "inline" }, address);
   const parts = text.split(/\b(docs\/[\w/-]+\.md(?:#[\w-]+)?)/);

@@ -36,10 +36,10 @@ export function Rights({ head }) {
       el("button", { class: "main", onClick: () => openDialog(GrantRight, { saved: data.reload }) }, "Grant access"),
   ];
   return [
-    head(acls && (acls.enabled ? entriesOf(acls) : "All clients have all rights."), actions),
+    head(acls && (acls.enabled ? entriesOf(acls) : "All clients have all permissions."), actions),
     whenLoaded(data, ({ enabled, total, matched, rows }) => {
       if (!enabled) return use(Disabled, {});
-      if (total === 0) return use(Empty, { text: "No entry exists. Only super users have access." });
+      if (total === 0) return use(Empty, { text: "No ACL exists. Only super users have access." });
       return [
         el(
           "div",
@@ -47,9 +47,9 @@ export function Rights({ head }) {
           use(Filter, { label: "User, operation or resource", value: search, change: (text) => setQuery({ search: text }), width: 336 }),
         ),
         matched > rows.length &&
-          el("p", { class: "quiet" }, `The first ${count(rows.length)} entries. The filter finds the others.`),
+          el("p", { class: "quiet" }, `The first ${count(rows.length)} ACLs. The filter finds the others.`),
         matched === 0
-          ? use(Empty, { text: `No entry contains ${search}.`, action: "Clear filter", run: () => setQuery({ search: null }) })
+          ? use(Empty, { text: `No ACL contains ${search}.`, action: "Clear filter", run: () => setQuery({ search: null }) })
           : entries(rows, data.reload),
       ];
     }),
@@ -58,7 +58,7 @@ export function Rights({ head }) {
 
 /** @param {import("../../api").Acls} acls */
 function entriesOf({ matched, total }) {
-  const all = total === 1 ? "1 entry" : `${count(total)} entries`;
+  const all = total === 1 ? "1 ACL" : `${count(total)} ACLs`;
   return matched === total ? `${all}.` : `${count(matched)} of ${all}.`;
 }
 
@@ -70,7 +70,7 @@ function Disabled() {
     el(
       "p",
       null,
-      "The cluster has no authorizer, so it does not check rights. To restrict access, add these lines to the configuration of all nodes, with the name of your own administrator, and restart them one after the other:",
+      "The cluster has no authorizer, so it does not check permissions. To restrict access, add these lines to the configuration of all nodes, with the name of your own administrator, and restart them one after the other:",
     ),
     use(Command, { text: AUTHORIZER }),
   );
@@ -79,12 +79,12 @@ function Disabled() {
 /** @param {AclEntry[]} rows @param {() => void} saved */
 function entries(rows, saved) {
   return table({
-    label: "Access control entries",
+    label: "ACLs",
     rows,
     id: (row) => Object.values(row).join(" "),
     columns: [
       { title: "PRINCIPAL", cell: (entry) => principal(entry, saved) },
-      { title: "RIGHT", width: "30%", cell: right },
+      { title: "PERMISSION", width: "30%", cell: right },
       { title: "RESOURCE", cell: (entry) => use(Name, { name: entry.resource }) },
       { title: "FROM ADDRESS", width: 176, from: 720, cell: ({ host }) => (host === "*" ? el("span", { class: "quiet" }, "any") : host) },
     ],
@@ -97,7 +97,7 @@ function principal(entry, saved) {
   const name = use(Name, { name: entry.principal.replace(/^User:(?!.*:)/, "") });
   if (!writable.value) return name;
   const open = () => openDialog(RevokeRight, { entry, saved });
-  return el("button", { class: "link row-link", "aria-label": `Revoke a right of ${entry.principal}`, onClick: open }, name);
+  return el("button", { class: "link row-link", "aria-label": `Revoke a permission of ${entry.principal}`, onClick: open }, name);
 }
 
 /** @param {AclEntry} entry */

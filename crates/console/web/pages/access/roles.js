@@ -39,7 +39,7 @@ export function Roles({ head }) {
           text: "Roles need an authorizer, Chronik Stream 0.12.0 or later, and a finished upgrade.",
         });
       if (total === 0)
-        return use(Empty, { text: "No role exists. A role gives the same rights to several users and groups." });
+        return use(Empty, { text: "No role exists. A role gives the same permissions to several users and groups." });
 
       return [
         el(
@@ -76,7 +76,7 @@ function roleTable(rows, saved) {
         cell: ({ name }) =>
           el(
             "a",
-            { href: withQuery("/access", { search: `Role:${name}` }), "aria-label": `Rights of ${name}` },
+            { href: withQuery("/access", { search: `Role:${name}` }), "aria-label": `Permissions of ${name}` },
             "Show",
           ),
       },

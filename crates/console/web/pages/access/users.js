@@ -33,7 +33,7 @@ export function Users({ head }) {
                 title: "RIGHTS",
                 width: 96,
                 cell: (row) =>
-                  el("a", { href: withQuery("/access", { search: `User:${row.user}` }), "aria-label": `Rights of ${row.user}` }, "Show"),
+                  el("a", { href: withQuery("/access", { search: `User:${row.user}` }), "aria-label": `Permissions of ${row.user}` }, "Show"),
               },
             ],
           }),

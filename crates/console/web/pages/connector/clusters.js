@@ -53,7 +53,7 @@ export function firstCluster(announced) {
         "p",
         null,
         use(Sentence, {
-          text: "For `chronik console`, add `--connect URL`. docs/connect.md has the keys for a login and TLS.",
+          text: "For `chronik console`, add `--connect URL`. docs/connect.md has the keys for authentication and TLS.",
         }),
       ),
       announced.length > 0 && [

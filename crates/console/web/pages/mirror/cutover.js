@@ -32,7 +32,11 @@ export function Cutover({ mirror }) {
     if (data.failure?.status === FORBIDDEN) setDenied(true);
   }, [data.failure]);
   if (isDenied)
-    return section("Cutover", null, "Checking the conditions for the cutover requires the right to alter the cluster.");
+    return section(
+      "Cutover",
+      null,
+      "Checking the conditions for the cutover requires the permission to alter the cluster.",
+    );
   // An earlier result must not look like a current one.
   const current = data.failure || data.pending ? { ...data, value: null } : data;
   const isReady = current.value?.obstacles.length === 0;

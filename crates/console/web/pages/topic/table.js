@@ -168,7 +168,7 @@ function Connect({ topic, readers, login_hint: loginHint }) {
     ],
     [
       ["Readers find the table ", el("code", null, topic), " in the namespace ", el("code", null, "topics"), "."],
-      loginHint !== null && ` ${loginHint} The user needs the right to read the topic.`,
+      loginHint !== null && ` ${loginHint} The user needs the permission to read the topic.`,
     ],
   );
 }
@@ -179,7 +179,7 @@ function columnsOf({ columns, committed_ms: committed }) {
     const reason =
       committed === null
         ? "before the first commit"
-        : "without the right to read the topic, and while the object store does not respond";
+        : "without the permission to read the topic, and while the object store does not respond";
     return el("p", { class: "quiet" }, `The columns are unknown ${reason}.`);
   }
   return table({
