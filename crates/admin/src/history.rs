@@ -64,7 +64,7 @@ impl Scope {
     }
 }
 
-/// See the module.
+/// The newest minute summaries and events of a period, with its first fault and slow operations.
 #[derive(Debug, Default, Serialize)]
 pub struct History {
     /// The last summaries of each node, the oldest first.
