@@ -64,7 +64,7 @@ mod tests {
         let cluster = Cluster::with_features(&[], vec![(RECORD_VERSION.to_owned(), level)]);
         let mut options = cluster.controller.options().clone();
         if has_store {
-            options.static_config = map(&[("remote.log.storage.url", "s3://b")]);
+            options.static_config = map(&[("remote.log.storage.url", "s3://b")]).into();
         }
         let checked = check_configs(&options, &cluster.committed, resource, &map(&[(KEY, value)]));
         checked.err().and_then(|error| error.message).unwrap_or_default()

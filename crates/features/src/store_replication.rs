@@ -8,6 +8,7 @@
 //! **Not here:** the decisions (`chronik_replication::store`), the streams (`chronik-core`).
 
 mod collector;
+mod metrics;
 mod objects;
 mod problems;
 
@@ -17,13 +18,12 @@ use std::time::Duration;
 
 use chronik_core::Core;
 use chronik_core::feature::{Collection, Feature, FeatureError};
-use chronik_core::metrics::series::metric;
 use chronik_core::problem::{Kind, Problem};
 use chronik_core::replication::store_route::topics_for_store;
 use futures_util::future::BoxFuture;
 use prometheus_client::encoding::DescriptorEncoder;
-use prometheus_client::metrics::gauge::ConstGauge;
 
+use self::metrics::Metrics;
 use self::objects::Objects;
 use crate::store::Store;
 
@@ -36,17 +36,21 @@ pub struct StoreReplication {
     store: Arc<Store>,
     /// `None` without a store.
     objects: Option<Arc<Objects>>,
+    metrics: Metrics,
 }
 
 impl StoreReplication {
     pub(crate) fn new(core: &Arc<Core>, store: &Arc<Store>) -> Self {
-        let objects = store.backend().map(|backend| Arc::new(Objects::new(core, store, backend)));
+        let metrics = Metrics::new();
+        let objects = store
+            .backend()
+            .map(|backend| Arc::new(Objects::new(core, store, backend, metrics.clone())));
         if let Some(objects) = &objects
             && core.options.rack.is_some()
         {
             core.replication.store.open(Arc::clone(objects) as _);
         }
-        Self { core: Arc::clone(core), store: Arc::clone(store), objects }
+        Self { core: Arc::clone(core), store: Arc::clone(store), objects, metrics }
     }
 
     /// Keeps the route open while this cluster owns the store, and opens it again after a failure.
@@ -103,10 +107,6 @@ impl Feature for StoreReplication {
     }
 
     fn encode_metrics(&self, encoder: &mut DescriptorEncoder<'_>) -> fmt::Result {
-        let Some(objects) = &self.objects else { return Ok(()) };
-        let is_active = ConstGauge::new(i64::from(self.core.replication.store.is_active()));
-        let help = "Whether this leader sends records to followers in other racks through the object store";
-        metric(encoder, ("store_replication_active", help), &is_active)?;
-        objects.encode_metrics(encoder)
+        self.metrics.encode(encoder, self.core.replication.store.is_active())
     }
 }

@@ -1,13 +1,11 @@
 //! The requests for replication objects. Each has one attempt and a short time limit, because the direct route is the
 //! better retry.
 
-use std::fmt;
 use std::sync::Arc;
 use std::time::Duration;
 
 use bytes::Bytes;
 use chronik_core::Core;
-use chronik_core::metrics::series::metric;
 use chronik_core::replication::store_route::ReplicationObjects;
 use chronik_env::store::{ObjectStore, Page, StoreErrorKind, StoreFuture};
 use chronik_env::{Clock, LogLimit, Rng};
@@ -16,11 +14,9 @@ use chronik_tier::names;
 use chronik_types::{BrokerId, Monotonic};
 use futures_util::future::BoxFuture;
 use parking_lot::Mutex;
-use prometheus_client::encoding::DescriptorEncoder;
-use prometheus_client::metrics::counter::Counter;
-use prometheus_client::metrics::family::Family;
 use tokio::sync::watch;
 
+use super::metrics::Metrics;
 use crate::store::{Operation, Store};
 
 /// A round of 250 ms and these two limits together keep the longest wait of a record below 2 s.
@@ -28,8 +24,6 @@ const UPLOAD_TIMEOUT: Duration = Duration::from_secs(1);
 const DOWNLOAD_TIMEOUT: Duration = Duration::from_millis(500);
 /// The time limit of a listing or a deletion, for which no record waits.
 const COLLECTION_TIMEOUT: Duration = Duration::from_secs(10);
-
-type Labels<const N: usize> = [(&'static str, &'static str); N];
 
 /// The replication objects of this cluster. It does not hold the core, because the core holds it.
 pub(super) struct Objects {
@@ -45,8 +39,7 @@ pub(super) struct Objects {
     /// Follows from `state`, and changes only under its lock.
     is_usable: watch::Sender<bool>,
     failure_log: LogLimit,
-    requests: Family<Labels<2>, Counter>,
-    bytes: Family<Labels<1>, Counter>,
+    metrics: Metrics,
 }
 
 #[derive(Default)]
@@ -65,8 +58,13 @@ pub(super) struct Outage {
 }
 
 impl Objects {
-    pub fn new(core: &Core, store: &Store, backend: Arc<dyn ObjectStore>) -> Self {
-        let objects = Self {
+    pub fn new(
+        core: &Core,
+        store: &Store,
+        backend: Arc<dyn ObjectStore>,
+        metrics: Metrics,
+    ) -> Self {
+        Self {
             backend,
             url: store.url.clone(),
             folder: names::replication(core.cluster_id),
@@ -77,19 +75,8 @@ impl Objects {
             state: Mutex::default(),
             is_usable: watch::Sender::new(false),
             failure_log: LogLimit::default(),
-            requests: Family::default(),
-            bytes: Family::default(),
-        };
-
-        // The counters exist from the start, so that Prometheus also sees the first event.
-        for operation in Operation::ALL {
-            for result in ["ok", "failed"] {
-                objects.requests_of(operation, result);
-            }
+            metrics,
         }
-        objects.count_bytes(Operation::Put, 0);
-        objects.count_bytes(Operation::Get, 0);
-        objects
     }
 
     pub fn set_allowed(&self, is_allowed: bool) {
@@ -146,14 +133,6 @@ impl Objects {
         self.request(Operation::Delete, COLLECTION_TIMEOUT, self.backend.delete(name)).await
     }
 
-    pub fn encode_metrics(&self, encoder: &mut DescriptorEncoder<'_>) -> fmt::Result {
-        let help = "Requests for replication objects to the object store, by operation and result";
-        metric(encoder, ("store_replication_requests", help), &self.requests)?;
-        let help =
-            "Bytes of replication objects that this node has uploaded (put) and downloaded (get)";
-        metric(encoder, ("store_replication_bytes", help), &self.bytes)
-    }
-
     fn update(&self, change: impl FnOnce(&mut State)) {
         let mut state = self.state.lock();
         change(&mut state);
@@ -172,7 +151,7 @@ impl Objects {
         let name = self.name(self.node, object);
         let bytes: usize = chunks.iter().map(Bytes::len).sum();
         self.request(Operation::Put, UPLOAD_TIMEOUT, self.backend.put(&name, chunks)).await?;
-        self.count_bytes(Operation::Put, bytes);
+        self.metrics.count_bytes(Operation::Put, bytes);
         Ok(object)
     }
 
@@ -186,7 +165,7 @@ impl Objects {
                 self.url
             ));
         }
-        self.count_bytes(Operation::Get, payload.len());
+        self.metrics.count_bytes(Operation::Get, payload.len());
         Ok(payload)
     }
 
@@ -199,7 +178,7 @@ impl Objects {
     ) -> Result<T, String> {
         let reason = match tokio::time::timeout(timeout, request).await {
             Ok(Ok(response)) => {
-                self.requests_of(operation, "ok").inc();
+                self.metrics.requests(operation, true).inc();
                 return Ok(response);
             }
             Ok(Err(error))
@@ -213,7 +192,7 @@ impl Objects {
             Ok(Err(error)) => error.message.trim_end_matches('.').to_owned(),
             Err(_) => format!("no response within {} ms", timeout.as_millis()),
         };
-        self.requests_of(operation, "failed").inc();
+        self.metrics.requests(operation, false).inc();
         Err(format!("The request `{}` to {} fails: {reason}.", operation.name(), self.url))
     }
 
@@ -226,14 +205,6 @@ impl Objects {
             result = request => result,
         };
         result.map_err(|cause| self.on_failure(cause)).ok()
-    }
-
-    fn requests_of(&self, operation: Operation, result: &'static str) -> Counter {
-        self.requests.get_or_create(&[("operation", operation.name()), ("result", result)]).clone()
-    }
-
-    fn count_bytes(&self, operation: Operation, bytes: usize) {
-        self.bytes.get_or_create(&[("operation", operation.name())]).inc_by(bytes as u64);
     }
 }
 

@@ -106,7 +106,7 @@ mod tests {
 
     #[test]
     fn little_traffic_goes_directly() {
-        assert_eq!(changes(600, |_, _| 1_100_000), []);
+        assert!(changes(600, |_, _| 1_100_000).is_empty());
     }
 
     #[test]

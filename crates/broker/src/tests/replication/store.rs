@@ -11,6 +11,7 @@ use chronik_core::replication::leader::leader_partition::LeaderPartition;
 use chronik_env::store::{SimStore, StoreErrorKind, StoreFaults};
 use chronik_features::store::{Operation, StoreLimits, StoreOptions};
 use chronik_features::tier::TierOptions;
+use chronik_log::{LogRead, ReadLimit};
 use chronik_types::{Offset, TopicPartition};
 
 use super::{first, isr, isr_becomes};
@@ -51,6 +52,7 @@ impl Test {
         let cluster = Cluster::with_controller_settings(3, &[URL], move |options, features| {
             features.store = store_options.clone();
             features.tier = tier.clone();
+            options.cached_bytes_max = 0;
             options.rack = racks[options.node_id.0 as usize - 1].map(str::to_owned);
         })
         .await;
@@ -142,6 +144,36 @@ async fn records_are_uploaded_once_and_do_not_cross_racks() {
     test.assert_equal_replicas();
     let tier = &test.cluster.broker(1).features.store;
     assert!(tier.requests(Operation::Put).bytes < written, "the tier has its own counters");
+    test.cluster.stop().await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn records_that_have_left_the_memory_before_their_round_use_the_store_too() {
+    let test = Test::in_use().await;
+    let leader = test.cluster.broker(1);
+    let log = leader.storage.log(test.tp).unwrap();
+
+    // The round of the last write has just been. A slow read can take the direct way, so one success is enough.
+    let is_uploaded_from_segment = || async {
+        let before = test.direct_bytes();
+        let from = log.end();
+        let end = append(leader, test.tp, "flushed").unwrap();
+        let uploaded = test.uploaded_bytes();
+        eventually("the sync", || log.offsets().durable >= end).await;
+        let storage = leader.storage.clone();
+        chronik_env::blocking(move || storage.flush_all()).await.unwrap();
+
+        let limit = ReadLimit { max_bytes: 1 << 20, end, at_least_one: true };
+        let is_in_segment = matches!(log.read(from, limit), Ok(LogRead::Segment(_)));
+        let was_waiting = test.uploaded_bytes() == uploaded;
+        replicated(leader, test.tp, end).await;
+        is_in_segment && was_waiting && test.direct_bytes() == before
+    };
+    let attempts = async { while !is_uploaded_from_segment().await {} };
+    tokio::time::timeout(Duration::from_secs(30), attempts)
+        .await
+        .expect("an upload from a segment");
+    test.assert_equal_replicas();
     test.cluster.stop().await;
 }
 

@@ -5,34 +5,31 @@
 //!
 //! **Not here:** the order of the partitions (`chronik_replication::Outbox`).
 
-use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use bytes::Bytes;
-use chronik_config_keys::CrossRackReplication;
 use chronik_log::{FetchedBatches, LogRead, ReadError, ReadLimit, Visibility};
 use chronik_peer::Message;
 use chronik_replication::store::PartitionRecords;
 use chronik_replication::{
     DataHeader, PartitionData, PartitionWatermark, PendingSend, StreamKind, ToFollower,
 };
-use chronik_types::{ErrorCode, Offset, TopicPartition};
+use chronik_types::{ErrorCode, Offset};
 
 use crate::Core;
-use crate::metrics::racks::{RackRelation, TrafficKind};
+use crate::metrics::racks::TrafficKind;
 use crate::partition::Partition;
 use crate::reader::Source;
 use crate::replication::codec::to_follower;
 use crate::replication::leader::follower_session::FollowerSession;
+use crate::replication::leader::route::{Route, rack_relation};
 use crate::replication::leader::throttles::Allowance;
 use crate::replication::log_position::is_far_behind;
 
 /// The maximum size of the records in one message, unless its first batch is larger.
-const MESSAGE_BYTES: u64 = 1 << 20;
+pub(super) const MESSAGE_BYTES: u64 = 1 << 20;
 /// The maximum number of partitions in one data message.
 const PARTS_MAX: usize = 1_024;
-/// The maximum number of reads for one follower in one round of uploads.
-const STORE_READS_MAX: usize = 16_384;
 /// The maximum number of partitions in one watermark message.
 const WATERMARKS_MAX: usize = 4_096;
 
@@ -41,36 +38,6 @@ const WATERMARKS_MAX: usize = 4_096;
 pub(super) struct DataBuilder {
     pub records: Vec<PartitionRecords>,
     pub bytes: u64,
-}
-
-/// The route of new records to one follower.
-#[derive(Clone, Copy, PartialEq, Eq)]
-enum Route {
-    Direct,
-    /// The store could carry them, but it has failed, or there is too little traffic.
-    DirectForNow,
-    Store,
-}
-
-impl Route {
-    /// The route for the topics that ask for the store.
-    fn to_follower(core: &Core, session: &FollowerSession) -> Self {
-        if !session.has_store_stream() || rack_relation(core, session) != RackRelation::Other {
-            return Self::Direct;
-        }
-        let is_open = core.replication.store.is_active() && session.reads_store();
-        if is_open { Self::Store } else { Self::DirectForNow }
-    }
-
-    /// The route for one partition of that follower.
-    fn of_partition(self, session: &FollowerSession, partition: &Partition) -> Self {
-        let asks_for_store =
-            || partition.settings().config.cross_rack_replication == CrossRackReplication::Store;
-        // Behind the delay of the store, a follower that is not in sync would never reach the high watermark.
-        let is_in_sync =
-            || partition.read_leader(|leader| leader.is_in_sync(session.follower)) == Some(true);
-        if self != Self::Direct && asks_for_store() && is_in_sync() { self } else { Self::Direct }
-    }
 }
 
 /// The offsets that are sent to a follower with its records.
@@ -128,13 +95,6 @@ pub(super) fn direct_data(
     to_follower(&ToFollower::Data(data), payload)
 }
 
-fn rack_relation(core: &Core, session: &FollowerSession) -> RackRelation {
-    let Some(own) = core.options.rack.as_deref() else { return RackRelation::Unknown };
-    let committed = core.committed.borrow();
-    let follower = committed.image.broker(session.follower);
-    RackRelation::between(own, follower.and_then(|follower| follower.rack.as_deref()))
-}
-
 /// The next message of the live stream: new records of one or more partitions, from memory.
 pub(crate) fn live_data(core: &Core, session: &Arc<FollowerSession>) -> Option<Message> {
     let to_follower = Route::to_follower(core, session);
@@ -174,71 +134,6 @@ pub(crate) fn live_data(core: &Core, session: &Arc<FollowerSession>) -> Option<M
         }
     }
     message.build(core, session)
-}
-
-/// The records for the store stream of one follower in a round of uploads: about `bytes_max` at most, from memory.
-///
-/// `ends` has the log end offset of each partition at its first read in this round. All followers stop there, so that
-/// their records are the same, and the object needs only one copy.
-pub(super) fn store_data(
-    core: &Core,
-    session: &Arc<FollowerSession>,
-    bytes_max: u64,
-    ends: &mut BTreeMap<TopicPartition, Offset>,
-) -> DataBuilder {
-    let to_follower = Route::to_follower(core, session);
-    // The follower appends the parts of the message in several steps, but cannot divide a part.
-    let part_bytes = MESSAGE_BYTES.min(session.live_window);
-    let mut message = DataBuilder::default();
-    let mut for_next_round = Vec::new();
-
-    while message.bytes < bytes_max
-        && message.records.len().saturating_add(for_next_round.len()) < STORE_READS_MAX
-    {
-        let Some((pending, credit)) = session.next_send(StreamKind::Store) else { break };
-        let Some(partition) = as_leader(core, &pending) else { continue };
-        if to_follower.of_partition(session, &partition) != Route::Store {
-            switch_stream(session, &pending, &partition, StreamKind::Live);
-            continue;
-        }
-
-        let end = *ends.entry(pending.tp).or_insert_with(|| partition.log.end());
-        if pending.from >= end {
-            if pending.from < partition.log.end() {
-                for_next_round.push(pending);
-            }
-            continue;
-        }
-
-        let Some(allowance) = Allowance::of(core, session, &pending, &partition) else { continue };
-        let limit = ReadLimit { end, ..limit(&partition, credit.min(part_bytes), true) };
-        match partition.log.read(pending.from, limit) {
-            Ok(LogRead::Memory(fetched)) if fetched.chunks.is_empty() => {
-                for_next_round.push(pending);
-            }
-            Ok(LogRead::Memory(fetched)) => {
-                allowance.spend(core, session, fetched.bytes as u64);
-                add_records(
-                    session,
-                    StreamKind::Store,
-                    &pending,
-                    &partition,
-                    fetched,
-                    &mut message,
-                );
-            }
-            Ok(LogRead::Segment(_)) => {
-                switch_stream(session, &pending, &partition, StreamKind::CatchUp);
-            }
-            Err(error) => end_unreadable(session, &pending, &partition, &error),
-        }
-    }
-
-    for pending in &for_next_round {
-        session.requeue(pending);
-    }
-    core.replication.store.count_eligible(message.bytes);
-    message
 }
 
 /// The next message of the catch-up stream: old records of one partition.
@@ -297,12 +192,12 @@ pub(crate) fn watermarks(core: &Core, session: &FollowerSession) -> Option<Messa
 
 /// The partition, if this broker still leads it in the leader epoch of the subscription. Otherwise the
 /// subscription ends with that epoch.
-fn as_leader(core: &Core, pending: &PendingSend) -> Option<Arc<Partition>> {
+pub(super) fn as_leader(core: &Core, pending: &PendingSend) -> Option<Arc<Partition>> {
     let partition = core.partitions.opened(pending.tp)?;
     (partition.is_leader() && partition.leader_epoch() == pending.leader_epoch).then_some(partition)
 }
 
-fn switch_stream(
+pub(super) fn switch_stream(
     session: &FollowerSession,
     pending: &PendingSend,
     partition: &Partition,
@@ -311,7 +206,7 @@ fn switch_stream(
     partition.read_leader(|leader| leader.switch_stream(session, pending, to));
 }
 
-fn limit(partition: &Partition, max_bytes: u64, at_least_one: bool) -> ReadLimit {
+pub(super) fn limit(partition: &Partition, max_bytes: u64, at_least_one: bool) -> ReadLimit {
     ReadLimit {
         max_bytes: usize::try_from(max_bytes).unwrap_or(usize::MAX),
         end: partition.log.end(),
@@ -319,7 +214,7 @@ fn limit(partition: &Partition, max_bytes: u64, at_least_one: bool) -> ReadLimit
     }
 }
 
-fn add_records(
+pub(super) fn add_records(
     session: &FollowerSession,
     kind: StreamKind,
     pending: &PendingSend,
@@ -348,7 +243,7 @@ fn add_records(
 }
 
 /// Ends the subscription to one partition whose records cannot be read.
-fn end_unreadable(
+pub(super) fn end_unreadable(
     session: &FollowerSession,
     pending: &PendingSend,
     partition: &Partition,

@@ -9,7 +9,6 @@
 //! - Uploads overlap, but each stream sends its messages in the order of the rounds.
 //! - A round never waits for the store or for a follower. A follower without credit is left out.
 
-use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -24,6 +23,7 @@ use crate::Core;
 use crate::replication::codec::to_follower;
 use crate::replication::leader::follower_session::FollowerSession;
 use crate::replication::leader::push;
+use crate::replication::leader::store_reads::RoundReads;
 use crate::replication::store_route::ReplicationObjects;
 
 /// The time between two rounds. It limits the requests to the store, which cost the same for any size.
@@ -80,7 +80,7 @@ async fn measure_traffic(core: &Core, objects: &dyn ReplicationObjects) {
 async fn run_rounds(core: &Core, objects: &Arc<dyn ReplicationObjects>) {
     loop {
         let next_round = core.after(ROUND_INTERVAL);
-        match round(core, objects) {
+        match round(core, objects).await {
             Round::Empty => core.replication.leader.store_records.notified().await,
             Round::Uploading => tokio::time::sleep(next_round.since(core.now())).await,
             Round::Full => tokio::task::yield_now().await,
@@ -88,19 +88,19 @@ async fn run_rounds(core: &Core, objects: &Arc<dyn ReplicationObjects>) {
     }
 }
 
-fn round(core: &Core, objects: &Arc<dyn ReplicationObjects>) -> Round {
+async fn round(core: &Core, objects: &Arc<dyn ReplicationObjects>) -> Round {
     let mut sessions = core.replication.leader.sessions();
     sessions.retain(|session| session.has_store_stream());
 
     // The followers with the first turn could otherwise fill each object.
     let share = ROUND_BYTES_MAX.checked_div(sessions.len() as u64).unwrap_or(0);
     let bytes_max = share.min(FOLLOWER_BYTES_MAX);
-    let mut ends = BTreeMap::new();
+    let mut reads = RoundReads::new(core);
     let mut is_full = false;
     let mut receivers = Vec::new();
     let mut records = Vec::new();
     for session in sessions {
-        let data = push::store_data(core, &session, bytes_max, &mut ends);
+        let data = reads.read(&session, bytes_max).await;
         is_full |= data.bytes >= bytes_max;
         if !data.records.is_empty() {
             receivers.push(session);

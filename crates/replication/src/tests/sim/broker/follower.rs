@@ -71,7 +71,7 @@ impl Broker {
                     self.apply_update(update, out);
                 }
             }
-            ToFollower::ThrottleRequest(_) => {}
+            ToFollower::ThrottleRequest(_) | ToFollower::StoredData(..) => {}
             ToFollower::Ended(ended) => {
                 let current = ended.into_iter().find(|ended| follower.on_ended(ended.subscription));
                 if let Some(EndedSubscription { tp, subscription, .. }) = current {

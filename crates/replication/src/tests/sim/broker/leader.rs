@@ -169,7 +169,10 @@ impl Broker {
                     self.perform(effects, out);
                 }
             }
-            ToLeader::Credit(_) | ToLeader::Pause(_) | ToLeader::ThrottleGrant(_) => {}
+            ToLeader::Credit(_)
+            | ToLeader::Pause(_)
+            | ToLeader::ThrottleGrant(_)
+            | ToLeader::ReadsStore(_) => {}
         }
     }
 

@@ -30,6 +30,7 @@ impl Connection {
         match stream {
             StreamKind::Live => &mut self.live,
             StreamKind::CatchUp => &mut self.catch_up,
+            StreamKind::Store => unreachable!("this model has no object store"),
         }
     }
 }
