@@ -468,6 +468,24 @@ groups:
             Correct the errors in `chronik tier status`, and abort the transactions in `chronik transaction list --hanging`.
             If producers write faster than remote.log.manager.copy.max.bytes.per.second, raise that key.
 
+      - alert: ChronikStoreReplicationFailing
+        expr: max by (job) (chronik_problems{kind="store_replication_failing"}) > 0
+        for: 15m
+        labels: { severity: warning }
+        annotations:
+          summary: "{{ $labels.job }}: records cross zones directly, because the object store fails"
+          description: >-
+            No record is at risk, but the cloud bills that traffic. `chronik doctor` names the cause.
+
+      - alert: ChronikStoreReplicationUnconfigured
+        expr: max by (job) (chronik_problems{kind="store_replication_unconfigured"}) > 0
+        for: 6h
+        labels: { severity: warning }
+        annotations:
+          summary: "{{ $labels.job }}: a broker cannot replicate through the object store"
+          description: >-
+            Set broker.rack and remote.log.storage.url on it. `chronik doctor` names the broker.
+
       - alert: ChronikTableStopped
         expr: max by (job) (chronik_problems{kind="table_stopped"}) > 0
         for: 5m
