@@ -20,7 +20,9 @@ export function Access({ tab }) {
       use(Head, { title: "Access", state, children: actions }),
       tabs(
         "Parts of the page",
-        ACCESS_TABS.map((name) => ({ name, href: name === "rights" ? "/access" : `/access/${name}`, current: name === tab })),
+        ACCESS_TABS.map((name) =>
+          name === "rights" ? { name: "ACLs", href: "/access", current: name === tab } : { name, href: `/access/${name}`, current: name === tab },
+        ),
       ),
     ],
   });
