@@ -16,6 +16,8 @@ pub struct Options {
     /// Limit for the memory of unflushed batches. At the limit, appends of clients wait. Counted by
     /// allocation.
     pub unflushed_bytes_max: usize,
+    /// If this is lower, it is the limit on a slow disk. The limit then grows with the throughput of the flushes.
+    pub unflushed_bytes_min: usize,
     /// Limit for the memory of flushed batches, which are kept for readers near the end of a log.
     pub cached_bytes_max: usize,
     /// A log with fewer unflushed bytes than this in the oldest journal file is copied to the head
@@ -31,6 +33,8 @@ pub struct Options {
     pub direct_writers: usize,
     /// The most threads that share a flush of several logs.
     pub flushers: usize,
+    /// Each further flusher needs this throughput of the disk. One thread alone writes more than that.
+    pub flusher_bytes_per_second: u64,
     /// With `write.caching=true`, appends wait for the disk while more bytes of their log are not durable. Otherwise fast
     /// producers would fill the memory for unflushed records, which delays all logs.
     pub unsynced_bytes_max: usize,
@@ -51,12 +55,14 @@ impl Options {
             log_dirs,
             journal,
             unflushed_bytes_max: 256 << 20,
+            unflushed_bytes_min: usize::MAX,
             cached_bytes_max: 64 << 20,
             flush_small_bytes: 64 << 10,
             checkpoint_bytes: 2 << 20,
             direct_write_bytes: usize::MAX,
             direct_writers: 4,
             flushers: 1,
+            flusher_bytes_per_second: 200 << 20,
             unsynced_bytes_max: 1 << 20,
             cached_time: Duration::from_secs(1),
             open_files_max: 1_024,

@@ -21,6 +21,7 @@ use parking_lot::Mutex;
 use crate::error::{FlushError, StorageStopped};
 use crate::flush::{FlushExtent, FlushReport};
 use crate::flush_files::{FlushFiles, FlushedFiles};
+use crate::flush_speed::FlushSpeed;
 use crate::log::Log;
 use crate::volume::SharedVolume;
 
@@ -63,12 +64,28 @@ impl SharedVolume {
         let batch = FlushBatch { extent, flushers, waiting };
         report.flushers = report.flushers.max(flushers);
 
+        let began = self.env.clock.monotonic();
+        let bytes_before = report.flushed_bytes;
         let total = Mutex::new(report);
         let Ok(()) = try_concurrently("flush", flushers, &vec![(); flushers], |()| {
             let own = self.flush_waiting(&batch);
             total.lock().add(own);
             Ok::<_, Infallible>(())
         });
+
+        // Direct writes run at the same time, so each has only a part of the disk.
+        if extent != FlushExtent::Withheld {
+            let bytes = total.lock().flushed_bytes - bytes_before;
+            let time = self.env.clock.monotonic().since(began);
+            self.update_flush_speed(|speed| speed.on_flushed(bytes, time));
+        }
+    }
+
+    /// Changes the measured speed, and applies the limit of the memory that follows from it.
+    pub(crate) fn update_flush_speed(&self, change: impl FnOnce(&mut FlushSpeed)) {
+        let mut speed = self.flush_speed.lock();
+        change(&mut speed);
+        self.admission.set_bytes_max(speed.memory_bytes());
     }
 
     fn flushers_for(&self, logs: &[Arc<Log>]) -> usize {
@@ -82,9 +99,10 @@ impl SharedVolume {
             return 1;
         }
 
+        let for_disk = self.flush_speed.lock().flushers(self.options.flusher_bytes_per_second);
         let bytes: usize = logs.iter().map(|log| log.unflushed_bytes()).sum();
         let bytes_each = self.admission.bytes_max().div_ceil(FLUSHER_PARTS).max(1);
-        (bytes / bytes_each).clamp(1, permitted)
+        (bytes / bytes_each).clamp(1, permitted).min(for_disk)
     }
 
     /// The work of one flusher: takes logs until none waits.

@@ -45,6 +45,7 @@ mod file_locks;
 mod flush;
 mod flush_batch;
 mod flush_files;
+mod flush_speed;
 mod flush_stall;
 mod heavy_topics;
 mod high_watermarks;

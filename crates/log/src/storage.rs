@@ -33,6 +33,7 @@ use crate::completions::JournalCompletions;
 use crate::config::{LogConfig, Options};
 use crate::dirs::{dir_name, partition_of};
 use crate::error::{DiskError, FlushError, LogError, OpenError};
+use crate::flush_speed::MemoryRange;
 use crate::log::{Log, LogListener};
 use crate::mutations;
 use crate::stats::StorageStats;
@@ -190,7 +191,11 @@ impl Storage {
         for volume in volumes {
             let (shared, part) =
                 (&volume.shared, |limit: usize| limit / all.max(1) * volume.dirs().len());
-            shared.admission.set_bytes_max(part(shared.options.unflushed_bytes_max));
+            let max = shared.options.unflushed_bytes_max;
+            let min = shared.options.unflushed_bytes_min.min(max);
+            shared.update_flush_speed(|speed| {
+                speed.set_range(MemoryRange { min: part(min), max: part(max) })
+            });
             shared.files.set_files_max(part(shared.options.open_files_max));
         }
     }

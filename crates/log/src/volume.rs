@@ -44,6 +44,7 @@ use crate::dirs::LogDirs;
 use crate::dirty_logs::DirtyLogs;
 use crate::error::{AdmitError, DiskError, LogError, OpenError, StorageStopped};
 use crate::file_locks::FileLocks;
+use crate::flush_speed::{FlushSpeed, MemoryRange};
 use crate::flush_stall::FlushStall;
 use crate::heavy_topics::HeavyTopics;
 use crate::high_watermarks::UnstoredHighWatermarks;
@@ -149,6 +150,7 @@ pub(crate) struct SharedVolume {
     pub(crate) dirty: DirtyLogs,
     pub(crate) unstored_high_watermarks: UnstoredHighWatermarks,
     pub(crate) spread: SpreadFlush,
+    pub(crate) flush_speed: Mutex<FlushSpeed>,
     pub(crate) direct_writes: DirectWriteQueue,
     pub(crate) cached: CachedLogs,
     pub(crate) cache: Arc<BatchCache>,
@@ -679,7 +681,10 @@ impl PreparedVolume {
             logs: unopened.len(),
         };
 
-        let admission = Admission::new(journal.clone(), options.unflushed_bytes_max);
+        let memory =
+            MemoryRange { min: options.unflushed_bytes_min, max: options.unflushed_bytes_max };
+        let flush_speed = FlushSpeed::new(memory);
+        let admission = Admission::new(journal.clone(), flush_speed.memory_bytes());
         let shared = SharedVolume {
             files: OpenFiles::new(Arc::clone(&env.disk), options.open_files_max),
             cache: primary.map_or_else(
@@ -696,6 +701,7 @@ impl PreparedVolume {
             dirty: DirtyLogs::default(),
             unstored_high_watermarks: UnstoredHighWatermarks::default(),
             spread: SpreadFlush::default(),
+            flush_speed: Mutex::new(flush_speed),
             direct_writes: DirectWriteQueue::default(),
             cached: CachedLogs::default(),
             votes: VoteStore::new(recovery.vote),

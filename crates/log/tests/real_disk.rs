@@ -54,6 +54,8 @@ fn options(root: &Path) -> Options {
     options.cached_bytes_max = 256 << 10;
     // As on a large machine.
     options.flushers = 8;
+    // The tests must not depend on the speed of the disk.
+    options.flusher_bytes_per_second = 0;
     options
 }
 

@@ -173,6 +173,7 @@ pub(crate) fn broker(
         concurrency: config.concurrency,
         open_files_max: segment_files(config, open_files),
         unflushed_bytes_max: config.memory.unflushed_bytes,
+        unflushed_bytes_min: config.memory.slow_disk_unflushed_bytes,
         cached_bytes_max: config.memory.cached_bytes,
         free_bytes_floor: config.journal.free_bytes_floor,
         election: ElectionTimeouts {

@@ -553,6 +553,7 @@ fn storage_options(
     journal.data_dirs.clone_from(&log_dirs);
     let mut storage = chronik_log::Options::new(log_dirs, journal);
     storage.unflushed_bytes_max = options.unflushed_bytes_max;
+    storage.unflushed_bytes_min = options.unflushed_bytes_min;
     storage.cached_bytes_max = options.cached_bytes_max;
     storage.flushers = options.concurrency.flushers;
     storage.direct_writers = options.concurrency.direct_writers;

@@ -60,6 +60,7 @@ pub(super) fn of_node(id: i32, replica_lag_time_max: Duration, cached_bytes_max:
         concurrency: chronik_config::Concurrency::of_cores(2),
         open_files_max: 100,
         unflushed_bytes_max: 64 << 20,
+        unflushed_bytes_min: usize::MAX,
         cached_bytes_max,
         free_bytes_floor: 0,
         election: chronik_raft::ElectionTimeouts::default(),

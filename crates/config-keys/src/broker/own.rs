@@ -149,7 +149,7 @@ broker_table! { OWN;
     "memory.request.bytes": Long = None, AtLeast(1048576), ReadOnly,
         "Memory for requests that are being received and handled. Default: 1/16 of the machine's memory, at most 1 GiB.";
     "memory.unflushed.bytes": Long = None, AtLeast(1048576), ReadOnly,
-        "Memory for records that are not yet in segment files; appends wait while it is full (backpressure). Each data directory with a journal has an equal part. Default: 32 MiB for each worker thread, from 256 MiB to 1 GiB, and at most 1/8 of the machine's memory.";
+        "Memory for records that are not yet in segment files; appends wait while it is full (backpressure). Each data directory with a journal has an equal part. Default: 32 MiB for each worker thread, from 256 MiB to 1 GiB, and at most 1/8 of the machine's memory; above 256 MiB, only as much as the disk writes in a second.";
     "memory.cached.bytes": Long = Some("33554432"), AtLeast(0), ReadOnly,
         "Memory for recent records that are already in segment files; older records are read through the page cache. The default is at most 1/16 of the machine's memory.";
     "memory.decompressed.batch.max.bytes": Int = Some("104857600"), AtLeast(1048576), ReadOnly,

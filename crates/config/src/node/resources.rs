@@ -17,6 +17,8 @@ pub struct Memory {
     pub request_bytes: usize,
     /// `memory.unflushed.bytes`.
     pub unflushed_bytes: usize,
+    /// The same on a slow disk. It is lower only for the default of a large machine.
+    pub slow_disk_unflushed_bytes: usize,
     /// `memory.cached.bytes`.
     pub cached_bytes: usize,
     /// `memory.decompressed.batch.max.bytes`.
@@ -122,9 +124,12 @@ pub(super) fn memory(values: &mut Values<'_>, machine_bytes: u64, cores: usize) 
     let unflushed = (cores * 32 * MIB).clamp(256 * MIB, 1024 * MIB).min(part(8));
     let fetch = (cores * 16 * MIB).clamp(128 * MIB, 1024 * MIB).min(part(8));
 
+    let slow_disk_unflushed = values.set_number(UNFLUSHED).unwrap_or(unflushed.min(256 * MIB));
+
     Memory {
         request_bytes: size(limit(values, "memory.request.bytes", request)),
         unflushed_bytes: size(limit(values, UNFLUSHED, unflushed)),
+        slow_disk_unflushed_bytes: size(slow_disk_unflushed),
         decompressed_bytes: size(limit(values, "memory.decompressed.bytes", decompressed)),
         cached_bytes: memory_at_most(values, "memory.cached.bytes", part(16)),
         decompressed_batch_max_bytes: memory_at_most(

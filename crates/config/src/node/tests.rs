@@ -244,6 +244,13 @@ fn buffers_and_threads_follow_the_cores() {
     assert_eq!(sized("", 192, 512), (1024, 1024, [8, 16, 128]));
     assert_eq!(sized("", 64, 1), (128, 128, [8, 16, 128]), "a small container on a large host");
     assert_eq!(sized("worker.threads=2", 64, 256), sized("", 2, 256));
+
+    let on_slow_disk = |file: &str| {
+        let mut sources = sources(file, &[], &[]);
+        sources.machine = Machine { cores: 64, memory_bytes: 256 << 30, ..Machine::default() };
+        parse(&sources).unwrap().memory.slow_disk_unflushed_bytes >> 20
+    };
+    assert_eq!([on_slow_disk(""), on_slow_disk("memory.unflushed.bytes=536870912")], [256, 512]);
 }
 
 #[test]

@@ -99,6 +99,8 @@ pub struct Options {
     pub open_files_max: usize,
     /// Maximum size of batches in memory that are not flushed to segments yet.
     pub unflushed_bytes_max: usize,
+    /// The same on a slow disk, if it is lower.
+    pub unflushed_bytes_min: usize,
     /// Maximum size of flushed batches that stay in memory for consumers near the log end.
     pub cached_bytes_max: usize,
     /// Free disk space below which the broker rejects records of clients.
