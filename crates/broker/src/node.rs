@@ -301,8 +301,16 @@ impl Node {
         self.stop.send_replace(true);
         self.controlling.abort();
         self.broker.metadata.shutdown().await;
-        let storage = self.broker.storage.clone();
-        chronik_env::blocking(move || storage.shutdown()).await;
+        let core = Arc::clone(&self.broker.core);
+        chronik_env::blocking(move || {
+            let primary = start::primary_dir(&core.options);
+            let journal = start::journal_dir(&core.options);
+            if let Err(error) = journal_starts::count_stop(&*core.env.disk, primary, &journal) {
+                tracing::warn!(%error, "the stop is not recorded, so an earlier copy of the journal would be accepted");
+            }
+            core.storage.shutdown();
+        })
+        .await;
         self.completions.abort();
     }
 }

@@ -2165,7 +2165,11 @@ disks: Array<DiskTimes>,
 /**
  * The nodes that do not respond.
  */
-missing: Array<number>, };
+missing: Array<number>, 
+/**
+ * The nodes that have replicated records through the object store in that time.
+ */
+store_replication_nodes: Array<number>, };
 
 /**
  * The time of the requests of one API.
@@ -2205,7 +2209,7 @@ sync_p99: number | null,
  */
 write_p99: number | null, 
 /**
- * Whether the disk is saturated, and writes most bytes to both the journal and a segment.
+ * Whether the disk was saturated in the last ten minutes, and wrote most bytes to both the journal and a segment.
  */
 needs_journal_volume: boolean, };
 

@@ -186,6 +186,11 @@ pub trait Disk: Send + Sync {
     /// The error of the operating system.
     fn total_bytes(&self, path: &Path) -> io::Result<u64>;
 
+    /// A number that identifies the filesystem of `path` while it is mounted; `None` if it is unknown.
+    fn device(&self, _path: &Path) -> Option<u64> {
+        None
+    }
+
     /// Takes the exclusive lock of a file, which is created if it is missing.
     ///
     /// # Errors

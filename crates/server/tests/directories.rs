@@ -329,6 +329,29 @@ fn a_journal_that_was_copied_in_advance_is_refused() {
 }
 
 #[test]
+fn a_copy_from_before_a_clean_stop_is_refused_in_any_place() {
+    let machine = Machine::with_records("dir-running-copy", &[]);
+    let run_and_copy = |settings: &[&str], journal: &str, copy: &str| {
+        let node = machine.start("a,b", settings);
+        machine.run(&node, &format!("cp -a {journal} {copy}; chronik produce later x"));
+        node.stop();
+    };
+
+    run_and_copy(&[], "a/journal", "early");
+    machine.shell("mv a/journal moved");
+    machine.refuses("a,b", &["journal.dir=early"], "outdated copy");
+
+    run_and_copy(&["journal.dir=moved"], "moved", "onward");
+    machine.refuses("a,b", &["journal.dir=onward"], "outdated copy");
+    machine.shell("mv onward a/journal");
+    machine.refuses("a,b", &[], "outdated copy");
+
+    machine.shell("rm -r a/journal");
+    let node = machine.start("a,b", &["journal.dir=moved"]);
+    assert_eq!(machine.run(&node, "chronik consume later --all"), "x\nx\n");
+}
+
+#[test]
 fn a_second_journal_is_refused_until_it_is_removed() {
     const FILES: &str = "for name in journal metadata-snapshots incarnations features";
     let machine = Machine::with_records("dir-journals", &[]);

@@ -101,7 +101,7 @@ pub enum IdentityError {
         configured: PathBuf,
     },
     /// A copy of this journal has been used since.
-    #[error("{} is an outdated copy of the journal, or lacks its file journal-starts; mount the disk of the one that was used last, and name it in journal.dir. Only if this is that one, remove {}", journal.display(), record.display())]
+    #[error("{} is an outdated copy of the journal, or lacks its file journal-starts; mount the disk of the one that was used last, and name it in journal.dir. Only if this is that one, remove {}; see docs/disks.md#move-the-journal", journal.display(), record.display())]
     OutdatedJournal {
         /// The directory of the journal.
         journal: PathBuf,

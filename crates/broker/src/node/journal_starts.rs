@@ -1,7 +1,7 @@
-//! The number of starts with `journal.dir`, in the file `journal-starts` of the journal and of the primary directory.
+//! The number of clean stops, and of starts since the first one or since `journal.dir`, in the file `journal-starts` of the journal and of the primary directory.
 //!
 //! A journal that was copied to another disk has the same identity as its original. A start with the one that has not
-//! been used since would cut off all later records. Earlier releases ignore the file.
+//! been used since would cut off all later records. The stops count, too, because the copy can be from the last run. Earlier releases ignore the file.
 //!
 //! **Invariant:** the journal gets a number before the primary directory, so only an outdated one has a lower number.
 
@@ -33,7 +33,7 @@ pub(super) fn check(
     Ok(())
 }
 
-/// Refuses a copy of a journal if the node has written to the original since, without a start that is counted.
+/// Refuses a copy of a journal if the node has written to the original since, without a start or a stop that is counted.
 pub(super) fn check_copy(
     disk: &dyn Disk,
     copy: &Path,
@@ -54,7 +54,7 @@ pub(super) fn check_copy(
     Ok(())
 }
 
-/// Counts this start, if the journal is or has been in `journal.dir`. The directories must be locked.
+/// Counts this start, if the journal is in `journal.dir` or has a number. The directories must be locked.
 pub(super) fn count(
     disk: &dyn Disk,
     primary: &Path,
@@ -66,10 +66,33 @@ pub(super) fn count(
         return Ok(());
     }
 
+    write(disk, primary, journal, starts.saturating_add(1))
+}
+
+/// Counts a clean stop, which outdates each copy from this run. The directories must still be locked.
+pub(super) fn count_stop(
+    disk: &dyn Disk,
+    primary: &Path,
+    journal: &Path,
+) -> Result<(), IdentityError> {
+    let starts = read(disk, journal)?;
+    // The disk of the journal was unmounted. The mount point must not get a file, and the primary directory no lower number.
+    if starts < read(disk, primary)? {
+        return Ok(());
+    }
+    write(disk, primary, journal, starts.saturating_add(1))
+}
+
+fn write(
+    disk: &dyn Disk,
+    primary: &Path,
+    journal: &Path,
+    starts: u64,
+) -> Result<(), IdentityError> {
     // The journal is first, so that a crash in between does not make it look outdated.
     for dir in [journal, primary] {
         let path = dir.join(FILE);
-        let written = disk.write_atomically(&path, &format(starts.saturating_add(1)));
+        let written = disk.write_atomically(&path, &format(starts));
         written.map_err(|source| IdentityError::Io { path, source })?;
     }
     Ok(())

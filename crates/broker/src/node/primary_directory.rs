@@ -37,13 +37,13 @@ pub fn find_journal(
     };
     let (originals, others): (Vec<_>, Vec<_>) = others.partition(is_original);
     let other = others.into_iter().next();
-    if let Some(found) = journal.as_ref().or(other.as_ref()) {
-        journal_starts::check(disk, log_dirs, &found.dir)?;
-    }
     if let Some(copy) = configured {
         for original in originals.iter().filter(|original| original.dir != copy) {
             journal_starts::check_copy(disk, copy, &original.dir)?;
         }
+    }
+    if let Some(found) = journal.as_ref().or(other.as_ref()) {
+        journal_starts::check(disk, log_dirs, &found.dir)?;
     }
 
     match (journal, other) {

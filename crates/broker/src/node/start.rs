@@ -250,6 +250,12 @@ impl Starting {
                 options.journal_dir.is_some(),
             )
             .inspect_err(|_| storage.shutdown())?;
+            if options.journal_dir.is_some() && !options.has_journal_volume(&*env.disk) {
+                tracing::warn!(
+                    "journal.dir is on the file system of a data directory, so large batches are written twice \
+                     without a gain; mount the journal's volume, or see docs/disks.md#move-the-journal"
+                );
+            }
             let write_list =
                 || self.data_directories.write_list(&env).inspect_err(|_| storage.shutdown());
             // A directory with the only metadata log must remain usable after the start without it has failed.
@@ -506,11 +512,11 @@ fn host_port(host: &str, port: u16) -> String {
 }
 
 /// `Starting::prepare` has moved it to the front.
-fn primary_dir(options: &Options) -> &Path {
+pub(super) fn primary_dir(options: &Options) -> &Path {
     options.log_dirs.first().map_or(Path::new("."), |dir| dir.as_path())
 }
 
-fn journal_dir(options: &Options) -> PathBuf {
+pub(super) fn journal_dir(options: &Options) -> PathBuf {
     options.journal_dir.clone().unwrap_or_else(|| primary_dir(options).join(JOURNAL_DIR))
 }
 

@@ -142,6 +142,13 @@ pub struct Options {
 }
 
 impl Options {
+    /// Whether `journal.dir` is set, and is not known to be on the file system of a data directory.
+    pub fn has_journal_volume(&self, disk: &dyn chronik_env::Disk) -> bool {
+        let Some(journal) = &self.journal_dir else { return false };
+        let Some(device) = disk.device(journal) else { return true };
+        self.log_dirs.iter().all(|dir| disk.device(dir) != Some(device))
+    }
+
     /// The length of a long timer that has no key, and that tests can shorten.
     pub fn scaled(&self, timer: Duration) -> Duration {
         timer / self.timer_divisor.get()

@@ -4,9 +4,11 @@ use std::time::Duration;
 
 use chronik_core::event::Severity;
 use chronik_log::StorageStats;
+use chronik_types::Monotonic;
 
 use crate::Monitoring;
 use crate::metrics::disk_times::DiskTimes;
+use crate::metrics::recent_requests::PERIOD;
 
 pub(super) const CHECK_INTERVAL: Duration = Duration::from_secs(10);
 
@@ -16,11 +18,19 @@ const BUSY_JOURNAL_BYTES: u64 = 32 << 20;
 /// The state at the last check.
 pub struct DiskWatch {
     stats: StorageStats,
+    has_journal_volume: bool,
+    /// The latest check that has found the disk saturated by double writes.
+    saturated_at: Option<Monotonic>,
 }
 
 impl DiskWatch {
     pub fn new(monitoring: &Monitoring) -> Self {
-        Self { stats: monitoring.core.storage.stats() }
+        let core = &monitoring.core;
+        Self {
+            stats: core.storage.stats(),
+            has_journal_volume: core.options.has_journal_volume(&*core.env.disk),
+            saturated_at: None,
+        }
     }
 
     pub fn check(&mut self, monitoring: &Monitoring) {
@@ -33,8 +43,12 @@ impl DiskWatch {
         let writes = journal.write_times.since(&before.write_times);
         let syncs = journal.sync_times.since(&before.sync_times);
         let mut times = DiskTimes::new(options.node_id.0, &writes, &syncs);
-        times.needs_journal_volume =
-            options.journal_dir.is_none() && is_saturated_by_double_writes(&stats_before, &stats);
+        let now = monitoring.core.now();
+        if !self.has_journal_volume && is_saturated_by_double_writes(&stats_before, &stats) {
+            self.saturated_at = Some(now);
+        }
+        // The advice explains the slow requests, so it stays as long as they do.
+        times.needs_journal_volume = self.saturated_at.is_some_and(|at| now.since(at) < PERIOD);
         *monitoring.metrics.disk_times.lock() = times;
 
         let millis = (journal.slow_sync_micros - before.slow_sync_micros) / 1_000;

@@ -15,7 +15,7 @@ pub struct DiskTimes {
     pub sync_p99_ms: Option<f64>,
     /// The time that 99 % of the writes do not exceed, in milliseconds.
     pub write_p99_ms: Option<f64>,
-    /// Whether the disk is saturated, and writes most bytes to both the journal and a segment.
+    /// Whether the disk was saturated in the last ten minutes, and wrote most bytes to both the journal and a segment.
     pub needs_journal_volume: bool,
 }
 

@@ -162,6 +162,13 @@ impl Node {
         self.process.id()
     }
 
+    /// Stops the node in order.
+    pub fn stop(mut self) {
+        let signal = format!("kill -TERM {}", self.id());
+        assert!(Command::new("sh").args(["-c", &signal]).status().unwrap().success());
+        assert!(self.process.wait().unwrap().success());
+    }
+
     /// A program in whose environment `chronik` uses this node.
     pub fn command(&self, program: &str, directory: &Path) -> Command {
         let mut command = isolated(program);
