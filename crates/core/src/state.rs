@@ -1,6 +1,7 @@
 //! The state that all parts of a node share.
 
 use std::net::IpAddr;
+use std::sync::atomic::AtomicBool;
 use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 
@@ -67,6 +68,8 @@ pub struct Core {
     pub audit_log: AuditLog,
     /// The time at which this broker was first unfenced in this run.
     pub joined_at: OnceLock<Monotonic>,
+    /// Whether a log that blocks the journal has failed to open. Until the first attempt, each unused log blocks it.
+    pub has_unopenable_logs: AtomicBool,
     /// Limits log lines that clients can cause.
     pub client_log: LogLimit,
     /// Becomes true when the node stops.
@@ -119,6 +122,7 @@ impl Core {
             reported_problems: ReportedProblems::default(),
             audit_log: AuditLog::default(),
             joined_at: OnceLock::new(),
+            has_unopenable_logs: AtomicBool::new(false),
             client_log: LogLimit::default(),
             features,
             metrics,

@@ -11,6 +11,7 @@
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
+use std::sync::atomic::Ordering;
 use std::time::Duration;
 
 use chronik_types::{ErrorCode, Monotonic, TopicPartition};
@@ -35,6 +36,7 @@ pub async fn open_blocking_logs(core: Arc<Core>) {
         // The image can still be loading. A log whose topic stays unknown is retired as orphaned.
         failed.retain(|(_, refusal)| refusal.code != ErrorCode::UnknownTopicId);
         damaged.logs.extend(failed.iter().map(|(tp, _)| *tp));
+        core.has_unopenable_logs.store(!damaged.logs.is_empty(), Ordering::Relaxed);
         if is_due {
             let mut blocking = core.storage.logs_blocking_journal();
             blocking.retain(|tp| damaged.logs.contains(tp));

@@ -3,6 +3,7 @@
 use std::collections::BTreeSet;
 use std::ops::Range;
 use std::path::Path;
+use std::sync::atomic::Ordering;
 
 use chronik_controller::{OverriddenSetting, StoredIn, overridden_settings};
 use chronik_core::controller::auto_create;
@@ -389,7 +390,7 @@ fn overridden(setting: &OverriddenSetting) -> Problem {
 fn blocked_journal(monitoring: &Monitoring) -> Option<Problem> {
     let node = monitoring.core.options.node_id;
     let count = monitoring.core.storage.logs_blocking_journal().len();
-    if count == 0 {
+    if count == 0 || !monitoring.core.has_unopenable_logs.load(Ordering::Relaxed) {
         return None;
     }
 
