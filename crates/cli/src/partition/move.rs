@@ -22,7 +22,7 @@ pub struct MoveArgs {
     /// Topics or partitions
     #[arg(required = true, value_name = "TOPIC[:PARTITION]")]
     topics: Vec<TopicPart>,
-    /// Brokers that receive the replicas. A single partition gets a replica on each, the first as leader;
+    /// Brokers that receive the replicas. A single partition gets a replica on each, the first as preferred leader;
     /// the partitions of a topic are distributed, and keep their number of replicas without `--replicas`
     #[arg(
         long,
