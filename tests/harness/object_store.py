@@ -1,4 +1,4 @@
-"""MinIO with static keys, and proxies in front of it that count requests and make them fail. All addresses are on loopback."""
+"""MinIO with static keys, and proxies in front of it that count requests and make them fail. MinIO listens on loopback."""
 
 import hashlib
 import hmac
@@ -70,6 +70,12 @@ def signed(method: str, target: str, host: str, body: bytes, more: dict[str, str
     return headers | {
         "authorization": f"AWS4-HMAC-SHA256 Credential={ACCESS_KEY}/{scope}, SignedHeaders={names}, Signature={key.hex()}"
     }
+
+
+def with_wrong_bit(content: bytes) -> bytes:
+    altered = bytearray(content)
+    altered[len(altered) // 2] ^= 1
+    return bytes(altered)
 
 
 class Store(Process):
@@ -146,17 +152,23 @@ class Store(Process):
 
 
 class Proxy(ThreadingHTTPServer):
-    """The endpoint of a cluster. `requests` counts by operation and folder, such as ("put", "data"). Each request waits for `delay_s`."""
+    """The endpoint of a cluster.
+
+    `requests` counts by operation and folder, such as ("put", "data"), and `requests_by_client` by operation and IP address.
+    Each request waits for `delay_s`, unless `operation_delays_s` has its operation.
+    """
 
     request_queue_size = 256
     delay_s: float = 0
 
-    def __init__(self, store: Store, signs: bool = False) -> None:
+    def __init__(self, store: Store, signs: bool = False, host: str = "127.0.0.1") -> None:
         """With `signs`, the proxy replaces the signatures, which MinIO refuses from a node with a shifted clock."""
-        super().__init__(("127.0.0.1", 0), Forwarder)
+        super().__init__((host, 0), Forwarder)
         self.store = store
         self.signs = signs
+        self.operation_delays_s: dict[str, float] = {}
         self.requests: Counter[tuple[str, str]] = Counter()
+        self.requests_by_client: Counter[tuple[str, str]] = Counter()
         self.lock = threading.Lock()
 
         self.fault: str | None = None
@@ -166,7 +178,7 @@ class Proxy(ThreadingHTTPServer):
 
         self.settings: dict[str, object] = {
             "remote.log.storage.url": f"s3://{BUCKET}",
-            "remote.log.storage.endpoint": f"http://127.0.0.1:{self.server_port}",
+            "remote.log.storage.endpoint": f"http://{host}:{self.server_port}",
             "remote.log.storage.region": REGION,
             "remote.log.storage.access.key": ACCESS_KEY,
             "remote.log.storage.secret.key": SECRET_KEY,
@@ -190,6 +202,7 @@ class Proxy(ThreadingHTTPServer):
         """
         `stopped`: MinIO is killed. `hanging`: requests wait until the end of the fault. `slow`: they take a second. `503`.
         `unanswered`: they take effect without a response. `deny put`, and so on: 403 for one operation.
+        `losing`: an upload succeeds, but its object is missing. `altering`: a download has one wrong bit.
         """
         self.fault, self.affected = fault, 0
         if fault == "stopped":
@@ -224,6 +237,7 @@ class Forwarder(BaseHTTPRequestHandler):
         fault = proxy.fault
         with proxy.lock:
             proxy.requests[operation, folder[1] if folder else ""] += 1
+            proxy.requests_by_client[operation, self.client_address[0]] += 1
             proxy.affected += fault is not None
         if fault in ("503", f"deny {operation}"):
             status = 503 if fault == "503" else 403
@@ -234,11 +248,16 @@ class Forwarder(BaseHTTPRequestHandler):
             )
         with proxy.changed:
             proxy.changed.wait_for(lambda: proxy.fault != "hanging")
-        time.sleep(1 if fault == "slow" else proxy.delay_s)
+        time.sleep(1 if fault == "slow" else proxy.operation_delays_s.get(operation, proxy.delay_s))
         headers = {name.lower(): value for name, value in self.headers.items()}
         if proxy.signs:
             headers |= signed(self.command, self.path, headers["host"], body)
         response, content = proxy.store.exchange(self.command, self.path, body, headers)
+
+        if fault == "losing" and operation == "put":
+            proxy.store.call("DELETE", urlsplit(self.path).path)
+        if fault == "altering" and operation == "get" and response.status < 300 and content:
+            content = with_wrong_bit(content)
         return (
             self.disconnect()
             if fault == "unanswered"

@@ -13,6 +13,8 @@ from .errors import Failure
 
 TIMEOUT_S = 90
 VALUE_BYTES = 4096
+# `SteadyWriter` does not make up for a longer pause.
+LONGEST_ROUND_S = 3
 
 
 class Record(NamedTuple):
@@ -30,9 +32,11 @@ History = dict[Partition, list[Record]]
 class Writer:
     """Writes random values. Timestamps begin a day ago, and are 10 ms apart."""
 
-    def __init__(self, cluster: Cluster, random: Random, transactional_id: str | None = None) -> None:
+    def __init__(
+        self, cluster: Cluster, random: Random, transactional_id: str | None = None, batch_bytes: int = 64 << 10
+    ) -> None:
         settings: dict[str, object] = {
-            "batch.size": 64 << 10,
+            "batch.size": batch_bytes,
             "reconnect.backoff.max.ms": 200,
             "retry.backoff.max.ms": 200,
         }
@@ -88,6 +92,22 @@ class Writer:
             return
         for key, record in self.open if commits else ():
             self.committed[key].append(record)
+
+
+class SteadyWriter(Writer):
+    """Keeps its rate at any latency, because each round has the bytes for the time since the start of the previous round."""
+
+    def __init__(self, cluster: Cluster, random: Random, topic: str, bytes_per_s: int) -> None:
+        super().__init__(cluster, random, batch_bytes=512 << 10)
+        self.topic = topic
+        self.bytes_per_s = bytes_per_s
+        self.previous_round = time.monotonic()
+
+    def write_round(self) -> None:
+        now = time.monotonic()
+        seconds = min(now - self.previous_round, LONGEST_ROUND_S)
+        self.previous_round = now
+        self.write(self.topic, 0, int(seconds * self.bytes_per_s))
 
 
 def merged(*histories: History) -> History:
