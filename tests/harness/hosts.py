@@ -61,6 +61,15 @@ class Host:
     def inside(self, *arguments):
         return command([*self.enter(), *arguments])
 
+    def count_bytes_to(self, address: str) -> None:
+        """Adds the IP packets for this address to `counted_bytes`, until `heal`."""
+        self.inside("iptables", "-A", "OUTPUT", "-d", address)
+
+    def counted_bytes(self) -> int:
+        # After two lines of headings, each rule begins with its packets and bytes.
+        rules = self.inside("iptables", "-L", "OUTPUT", "--verbose", "--exact", "--numeric").splitlines()[2:]
+        return sum(int(rule.split()[1]) for rule in rules)
+
     # Network faults. They do not affect clients, which are on the bridge itself.
 
     def deaf_to(self, others, probability=1.0):
