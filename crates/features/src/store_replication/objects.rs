@@ -8,7 +8,7 @@ use bytes::Bytes;
 use chronik_core::Core;
 use chronik_core::replication::store_route::ReplicationObjects;
 use chronik_env::store::{ObjectStore, Page, StoreErrorKind, StoreFuture};
-use chronik_env::{Clock, LogLimit, Rng};
+use chronik_env::{Clock, Rng};
 use chronik_replication::store::{ObjectId, ObjectRange, StoreHealth, TrafficLimits};
 use chronik_tier::names;
 use chronik_types::{BrokerId, Monotonic};
@@ -38,7 +38,6 @@ pub(super) struct Objects {
     state: Mutex<State>,
     /// Follows from `state`, and changes only under its lock.
     is_usable: watch::Sender<bool>,
-    failure_log: LogLimit,
     metrics: Metrics,
 }
 
@@ -74,7 +73,6 @@ impl Objects {
             rng: core.env.rng.fork("replication objects"),
             state: Mutex::default(),
             is_usable: watch::Sender::new(false),
-            failure_log: LogLimit::default(),
             metrics,
         }
     }
@@ -86,9 +84,7 @@ impl Objects {
     /// Closes the route until a probe succeeds.
     pub fn on_failure(&self, cause: String) {
         self.update(|state| {
-            if state.health.on_failure(self.clock.monotonic())
-                && self.failure_log.allows(&*self.clock)
-            {
+            if state.health.on_failure(self.clock.monotonic()) {
                 tracing::warn!(
                     cause,
                     "records are replicated directly for now, not through the object store"
