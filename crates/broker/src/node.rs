@@ -264,6 +264,7 @@ impl Node {
         // When all nodes stop, only a node that still leads its partitions can write.
         self.write_logs().await;
         if self.broker.options.cluster.controlled_shutdown {
+            chronik_core::replication::store_route::close_route(&self.broker.core).await;
             let image = self.broker.image();
             let has_slow_broker =
                 image.brokers().any(|broker| broker.disk_speed != DiskSpeed::Normal);

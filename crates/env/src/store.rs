@@ -68,8 +68,8 @@ pub struct ObjectInfo {
     pub bytes: u64,
     /// The time of the write by the clock of the store, which can round it down to a second. `None` if it is unknown.
     pub modified: Option<Timestamp>,
-    /// Whether the store would keep it after its deletion: the bucket has versioning, and no lifecycle rule lets this
-    /// object expire. Only S3 tells this.
+    /// Whether the store would keep it after its deletion: the bucket has versioning, and the lifecycle rule
+    /// `chronik-replication` does not apply to this object. Only S3 tells this.
     pub outlives_deletion: bool,
 }
 

@@ -17,7 +17,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use chronik_core::Core;
-use chronik_core::feature::{Collection, Feature, FeatureError};
+use chronik_core::feature::Feature;
 use chronik_core::problem::{Kind, Problem};
 use chronik_core::replication::store_route::topics_for_store;
 use futures_util::future::BoxFuture;
@@ -28,7 +28,7 @@ use self::objects::Objects;
 use crate::store::Store;
 
 /// The interval of the checks whether this node may use the store, and whether a probe is due.
-const CHECK_INTERVAL: Duration = Duration::from_millis(500);
+const CHECK_INTERVAL: Duration = Duration::from_millis(250);
 
 /// Replication through the store on one node.
 pub struct StoreReplication {
@@ -82,19 +82,12 @@ impl Feature for StoreReplication {
     fn run(self: Arc<Self>) -> BoxFuture<'static, ()> {
         Box::pin(async move {
             let Some(objects) = &self.objects else { return };
-            let collect = || collector::run(&self, objects);
-            tokio::join!(self.watch_store(objects), self.core.once_per_cluster(collect, || {}));
-        })
-    }
-
-    fn collect_garbage<'a>(
-        &'a self,
-        collection: Collection<'a>,
-    ) -> BoxFuture<'a, Result<(), FeatureError>> {
-        Box::pin(async move {
-            let Some(objects) = &self.objects else { return Ok(()) };
-            let collected = collector::collect_taken_over(self, objects, collection.taken_over);
-            collected.await.map_err(FeatureError::Store)
+            let delete_left = || collector::delete_left(&self, objects);
+            tokio::join!(
+                self.watch_store(objects),
+                collector::delete_own(&self, objects),
+                self.core.once_per_cluster(delete_left, || {}),
+            );
         })
     }
 

@@ -81,7 +81,7 @@ fn store_replication(latency: &Latency) -> Option<Finding> {
     let text = format!(
         "{subject} topics through the object store, so acks=all and consumers wait about 300 ms longer."
     );
-    let evidence = "This is the price of cross.rack.replication=store. Give their producers batch.size=262144 and linger.ms=100, and use another producer for urgent topics; see docs/cloud-cost.md#what-you-give-up.";
+    let evidence = "This is the price of cross.rack.replication=store. Give Java producers batch.size=262144 and linger.ms=100. An idempotent librdkafka producer can write only about 15 batches a second to each broker, so keep its batch.size and raise linger.ms. Use another producer for urgent topics; see docs/cloud-cost.md#what-you-give-up.";
     Some(Finding::new(text).evidence(evidence.to_owned()))
 }
 

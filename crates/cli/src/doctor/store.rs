@@ -60,8 +60,7 @@ pub(super) async fn check(
     }
 
     if let Some(finding) = kept {
-        let help =
-            "Add a lifecycle rule for this prefix; see docs/cloud-cost.md#prepare-the-bucket.";
+        let help = "Add that rule for this prefix; see docs/cloud-cost.md#prepare-the-bucket.";
         report.warning(printable(finding.as_bytes()), help)?;
     }
 
@@ -83,7 +82,7 @@ fn kept_objects(probe: &Probe) -> Option<String> {
     let folder = probe.kept_folder.as_ref()?;
     let url = probe.url.trim_end_matches('/');
     Some(format!(
-        "the bucket has versioning, and keeps the deleted replication objects in {url}/{folder}/"
+        "the bucket has versioning and lacks the lifecycle rule chronik-replication, so it can keep the deleted objects in {url}/{folder}/"
     ))
 }
 

@@ -5,6 +5,7 @@
 
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::sync::{Arc, OnceLock};
+use std::time::Duration;
 
 use bytes::Bytes;
 use chronik_config_keys::{ConfigMap, CrossRackReplication, TopicConfig};
@@ -12,7 +13,7 @@ use chronik_controller::{is_internal, is_managed};
 use chronik_metadata::MetadataImage;
 use chronik_replication::store::{ObjectId, ObjectRange, TrafficLimits};
 use chronik_types::{BrokerId, Monotonic};
-use futures_util::future::BoxFuture;
+use futures_util::future::{BoxFuture, join_all};
 use parking_lot::Mutex;
 
 use crate::Core;
@@ -20,6 +21,8 @@ use crate::replication::leader::serve::WINDOW_MAX;
 
 /// The smallest window of a store stream.
 const WINDOW_MIN: u64 = 4 << 20;
+/// The longest time that records need through a store that fails.
+const CLOSING_TIMEOUT: Duration = Duration::from_secs(2);
 
 /// Carries payloads from leaders to followers. Each request ends within about a second, and reports its own failure.
 pub trait ReplicationObjects: Send + Sync {
@@ -43,6 +46,8 @@ pub struct StoreRoute {
     /// The bytes that the store could have carried since the last measurement, on whichever route they went.
     eligible_bytes: AtomicU64,
     has_enough_traffic: AtomicBool,
+    /// Set when the broker begins to stop.
+    is_closed: AtomicBool,
     last_upload: Mutex<Option<Monotonic>>,
 }
 
@@ -63,7 +68,9 @@ impl StoreRoute {
 
     /// Whether this broker, as a leader, sends records through the store now.
     pub fn is_active(&self) -> bool {
-        self.has_enough_traffic.load(Ordering::Relaxed) && self.is_usable()
+        self.has_enough_traffic.load(Ordering::Relaxed)
+            && !self.is_closed.load(Ordering::Relaxed)
+            && self.is_usable()
     }
 
     /// The start of the latest upload of records.
@@ -90,6 +97,28 @@ impl StoreRoute {
             }
         }
     }
+}
+
+/// Sends all further records directly, and waits for those that are on their way through the store. A broker does this
+/// before it hands over its partitions, because the next leader would lack these records, also those with `acks=1`.
+pub async fn close_route(core: &Core) {
+    let route = &core.replication.store;
+    route.is_closed.store(true, Ordering::Relaxed);
+    if route.last_upload().is_none() {
+        return;
+    }
+
+    let mut partitions = core.partitions.all_open();
+    partitions.retain(|partition| {
+        partition.is_leader()
+            && partition.settings().config.cross_rack_replication == CrossRackReplication::Store
+    });
+    let deadline = core.after(CLOSING_TIMEOUT);
+    let replicated = partitions
+        .iter()
+        .map(|partition| core.until_replicated(partition, partition.log.end(), deadline));
+    // A partition that is not replicated by then is handed over anyway, as any other.
+    join_all(replicated).await;
 }
 
 /// The names of the topics that ask for the store, with the default of this node. It does not resolve the other settings

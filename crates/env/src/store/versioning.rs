@@ -1,10 +1,15 @@
 //! Whether S3 keeps deleted objects, as far as the headers of a response show it. The request for the rules of a bucket
 //! would need a further permission.
+//!
+//! The headers name only the rule that expires the current version, and not what that rule does with old ones. So only the
+//! rule of the manual counts, by its ID.
 
 use futures_util::future::BoxFuture;
 use object_store::client::{HttpClient, HttpError, HttpRequest, HttpResponse, HttpService};
 
-/// Marks the response for an object that has versions, and to which no rule of expiration applies.
+const RULE: &str = "rule-id=\"chronik-replication\"";
+
+/// Marks the response for an object that has versions, and to which the rule of the manual does not apply.
 #[derive(Clone, Copy, Debug)]
 pub(super) struct OutlivesDeletion;
 
@@ -25,7 +30,8 @@ impl HttpService for VersioningWatch {
             let headers = response.headers();
             // Objects have the version `null` while versioning is suspended.
             let has_versions = headers.get("x-amz-version-id").is_some_and(|id| id != "null");
-            if has_versions && !headers.contains_key("x-amz-expiration") {
+            let expiration = headers.get("x-amz-expiration").and_then(|value| value.to_str().ok());
+            if has_versions && !expiration.is_some_and(|value| value.contains(RULE)) {
                 response.extensions_mut().insert(OutlivesDeletion);
             }
             Ok(response)

@@ -34,7 +34,7 @@ pub struct StoreLimits {
     pub memory_timeout: Duration,
     /// When a leader replicates through the store.
     pub replication: TrafficLimits,
-    /// The time between two collections of replication objects.
+    /// The time between two listings of the replication objects.
     pub collection_interval: Duration,
 }
 

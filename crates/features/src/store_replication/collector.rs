@@ -1,7 +1,9 @@
-//! Deletion of replication objects. One broker deletes those of all nodes, whether or not a topic still uses the store.
+//! Deletion of replication objects. Each node deletes its own. One broker lists the folder for those that a node has left
+//! behind, whether or not a topic still uses the store.
 //!
-//! An object is garbage when two consecutive listings have it, which needs no clock. A deletion that comes too early
-//! loses nothing: the follower then gets the records directly.
+//! A listing alone would not do: in a bucket with versioning, it becomes slower with each deleted object.
+//! Neither way needs the time of day. A deletion that comes too early loses nothing, because the follower then gets the
+//! records directly.
 
 use std::collections::BTreeSet;
 
@@ -11,58 +13,79 @@ use chronik_types::Uuid;
 use futures_util::future::join_all;
 
 use super::StoreReplication;
-use super::objects::Objects;
+use super::objects::{Objects, RequestError};
 
-/// With 30 ms for each, this deletes the objects of several hundred brokers.
 const DELETIONS_AT_ONCE: usize = 64;
+/// A node deletes its own objects this many times between two listings, so that the listings do not take them for left.
+const OWN_ROUNDS_PER_LISTING: u32 = 3;
+/// The pause after a slow listing, as a multiple of its time.
+const SLOW_LISTING_PAUSE: u32 = 20;
 
-/// Runs on the active broker with the lowest ID.
-pub(super) async fn run(feature: &StoreReplication, objects: &Objects) {
+/// Deletes the objects of this node after one to two intervals.
+pub(super) async fn delete_own(feature: &StoreReplication, objects: &Objects) {
+    let interval = feature.store.limits.collection_interval / OWN_ROUNDS_PER_LISTING;
+    let mut retry =
+        feature.core.retry("delete its replication objects", Backoff::new(interval, interval));
+    loop {
+        let uploaded = objects.take_uploaded();
+        tokio::time::sleep(interval).await;
+        // The listing finds what this leaves.
+        retry.record(delete(feature, objects, &uploaded).await);
+    }
+}
+
+/// Deletes each object that two consecutive listings have. Runs on the active broker with the lowest ID.
+pub(super) async fn delete_left(feature: &StoreReplication, objects: &Objects) {
     let core = &feature.core;
-    let folder = names::replication(core.cluster_id);
     let interval = feature.store.limits.collection_interval;
     let mut retry = core.retry("delete old replication objects", Backoff::new(interval, interval));
 
     let mut listed_before = BTreeSet::new();
     loop {
-        let collect = async {
-            if !feature.store.is_owner(&core.image()) {
-                return Ok(());
+        let began = core.now();
+        let listed = list_all(feature, objects).await;
+        let pause = interval.max(core.now().since(began) * SLOW_LISTING_PAUSE);
+
+        let result = match listed {
+            Ok(listed) => {
+                let left: Vec<_> = listed.intersection(&listed_before).cloned().collect();
+                listed_before = listed;
+                delete(feature, objects, &left).await
             }
-            let listed = list(objects, &folder).await?;
-            let garbage: Vec<_> = listed.intersection(&listed_before).cloned().collect();
-            listed_before = listed;
-            delete(feature, objects, &garbage).await
+            // The bucket has so many delete markers that it has versioning, and so a lifecycle rule for these objects.
+            // If the store hangs instead, the other requests report that.
+            Err(error) if error.has_timed_out => Ok(()),
+            Err(error) => Err(error.cause),
         };
-        let result = collect.await;
-        retry.wait(result, interval).await;
+        retry.record(result);
+        tokio::time::sleep(pause).await;
     }
 }
 
-/// Deletes the objects that the clusters which this one has taken over have left.
-pub(super) async fn collect_taken_over(
+/// The objects of this cluster, and of those that it has taken over. None unless it owns the store.
+async fn list_all(
     feature: &StoreReplication,
     objects: &Objects,
-    clusters: &[Uuid],
-) -> Result<(), String> {
-    for cluster in clusters.iter().filter(|cluster| **cluster != feature.core.cluster_id) {
-        let garbage = Vec::from_iter(list(objects, &names::replication(*cluster)).await?);
-        delete(feature, objects, &garbage).await?;
+) -> Result<BTreeSet<String>, RequestError> {
+    let image = feature.core.image();
+    let mut listed = BTreeSet::new();
+    if !feature.store.is_owner(&image) {
+        return Ok(listed);
     }
-    Ok(())
-}
 
-async fn list(objects: &Objects, folder: &str) -> Result<BTreeSet<String>, String> {
-    let mut names = BTreeSet::new();
-    let mut token = None;
-    loop {
-        let page = objects.list(folder, token.as_deref()).await?;
-        names.extend(page.names);
-        token = page.next;
-        if token.is_none() {
-            return Ok(names);
+    let taken_over = image.tier_state().restore.iter().flat_map(|restore| &restore.taken_over);
+    let mut clusters: BTreeSet<Uuid> = taken_over.map(|taken| taken.cluster_id.into()).collect();
+    clusters.insert(feature.core.cluster_id);
+    for cluster in clusters {
+        let folder = names::replication(cluster);
+        let mut page = objects.list(&folder, None).await?;
+        while let Some(token) = page.next {
+            listed.extend(page.names);
+            page = objects.list(&folder, Some(&token)).await?;
         }
+        listed.extend(page.names);
     }
+    Ok(listed)
 }
 
 async fn delete(
@@ -75,7 +98,7 @@ async fn delete(
 
         // A request that is dropped could stay undone, so all of a part end before its first failure counts.
         let results = join_all(part.iter().map(|name| objects.delete(name))).await;
-        results.into_iter().collect::<Result<(), String>>()?;
+        results.into_iter().collect::<Result<(), _>>()?;
     }
     Ok(())
 }

@@ -1,5 +1,4 @@
-//! The requests for replication objects. Each has one attempt and a short time limit, because the direct route is the
-//! better retry.
+//! The requests for replication objects. They have short time limits, because the direct route is the better retry.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -7,11 +6,11 @@ use std::time::Duration;
 use bytes::Bytes;
 use chronik_core::Core;
 use chronik_core::replication::store_route::ReplicationObjects;
-use chronik_env::store::{ObjectStore, Page, StoreErrorKind, StoreFuture};
+use chronik_env::store::{ObjectStore, Page, StoreError, StoreErrorKind, StoreFuture};
 use chronik_env::{Clock, Rng};
 use chronik_replication::store::{ObjectId, ObjectRange, StoreHealth, TrafficLimits};
 use chronik_tier::names;
-use chronik_types::{BrokerId, Monotonic};
+use chronik_types::BrokerId;
 use futures_util::future::BoxFuture;
 use parking_lot::Mutex;
 use tokio::sync::watch;
@@ -22,8 +21,12 @@ use crate::store::{Operation, Store};
 /// A round of 250 ms and these two limits together keep the longest wait of a record below 2 s.
 const UPLOAD_TIMEOUT: Duration = Duration::from_secs(1);
 const DOWNLOAD_TIMEOUT: Duration = Duration::from_millis(500);
-/// The time limit of a listing or a deletion, for which no record waits.
-const COLLECTION_TIMEOUT: Duration = Duration::from_secs(10);
+const DELETION_TIMEOUT: Duration = Duration::from_secs(10);
+/// A bucket with versioning also reads the delete markers of the last days.
+const LISTING_TIMEOUT: Duration = Duration::from_secs(100);
+/// The attempts of a request within its time limit. Stores answer some requests with 500 or 503, and expect a retry.
+const ATTEMPTS: u32 = 3;
+const RETRY_DELAY: Duration = Duration::from_millis(20);
 
 /// The replication objects of this cluster. It does not hold the core, because the core holds it.
 pub(super) struct Objects {
@@ -38,6 +41,8 @@ pub(super) struct Objects {
     state: Mutex<State>,
     /// Follows from `state`, and changes only under its lock.
     is_usable: watch::Sender<bool>,
+    /// The objects of this node since the last [`Objects::take_uploaded`], also those whose upload has failed.
+    uploaded: Mutex<Vec<String>>,
     metrics: Metrics,
 }
 
@@ -50,10 +55,17 @@ struct State {
     cause: String,
 }
 
-/// An outage of the store, as this node sees it.
-pub(super) struct Outage {
-    pub since: Monotonic,
+/// A request has failed.
+pub(super) struct RequestError {
+    /// The sentence for the operator.
     pub cause: String,
+    pub has_timed_out: bool,
+}
+
+impl From<RequestError> for String {
+    fn from(error: RequestError) -> Self {
+        error.cause
+    }
 }
 
 impl Objects {
@@ -73,6 +85,7 @@ impl Objects {
             rng: core.env.rng.fork("replication objects"),
             state: Mutex::default(),
             is_usable: watch::Sender::new(false),
+            uploaded: Mutex::default(),
             metrics,
         }
     }
@@ -94,9 +107,14 @@ impl Objects {
         });
     }
 
-    pub fn outage(&self) -> Option<Outage> {
+    /// The latest failure, if the failures have become a problem.
+    pub fn lasting_failure(&self) -> Option<String> {
         let state = self.state.lock();
-        Some(Outage { since: state.health.failed_since()?, cause: state.cause.clone() })
+        state.health.is_failing(self.clock.monotonic()).then(|| state.cause.clone())
+    }
+
+    pub fn take_uploaded(&self) -> Vec<String> {
+        std::mem::take(&mut self.uploaded.lock())
     }
 
     /// After a failure, uploads and downloads a small object when that is due.
@@ -121,19 +139,19 @@ impl Objects {
         });
     }
 
-    pub async fn list(&self, folder: &str, token: Option<&str>) -> Result<Page, String> {
-        self.request(Operation::List, COLLECTION_TIMEOUT, self.backend.list(folder, token)).await
+    pub async fn list(&self, folder: &str, token: Option<&str>) -> Result<Page, RequestError> {
+        self.request(Operation::List, LISTING_TIMEOUT, || self.backend.list(folder, token)).await
     }
 
-    pub async fn delete(&self, name: &str) -> Result<(), String> {
-        self.request(Operation::Delete, COLLECTION_TIMEOUT, self.backend.delete(name)).await
+    pub async fn delete(&self, name: &str) -> Result<(), RequestError> {
+        self.request(Operation::Delete, DELETION_TIMEOUT, || self.backend.delete(name)).await
     }
 
     fn update(&self, change: impl FnOnce(&mut State)) {
         let mut state = self.state.lock();
         change(&mut state);
 
-        let is_usable = state.is_allowed && state.health.failed_since().is_none();
+        let is_usable = state.is_allowed && state.health.is_usable();
         self.is_usable.send_if_modified(|was| std::mem::replace(was, is_usable) != is_usable);
     }
 
@@ -146,14 +164,17 @@ impl Objects {
         let object = ObjectId(self.rng.u64());
         let name = self.name(self.node, object);
         let bytes: usize = chunks.iter().map(Bytes::len).sum();
-        self.request(Operation::Put, UPLOAD_TIMEOUT, self.backend.put(&name, chunks)).await?;
+        self.uploaded.lock().push(name.clone());
+
+        let request = || self.backend.put(&name, chunks.clone());
+        self.request(Operation::Put, UPLOAD_TIMEOUT, request).await?;
         self.metrics.count_bytes(Operation::Put, bytes);
         Ok(object)
     }
 
     async fn get(&self, leader: BrokerId, range: ObjectRange) -> Result<Bytes, String> {
         let name = self.name(leader, range.object);
-        let request = self.backend.get(&name, Some(range.positions()));
+        let request = || self.backend.get(&name, Some(range.positions()));
         let payload = self.request(Operation::Get, DOWNLOAD_TIMEOUT, request).await?;
         if !range.matches(&payload) {
             return Err(format!(
@@ -165,18 +186,33 @@ impl Objects {
         Ok(payload)
     }
 
-    /// Makes one attempt, and counts it. The error is a sentence for the operator.
-    async fn request<T>(
+    /// Makes a request with retries, and counts its attempts.
+    async fn request<'r, T>(
         &self,
         operation: Operation,
         timeout: Duration,
-        request: StoreFuture<'_, T>,
-    ) -> Result<T, String> {
-        let reason = match tokio::time::timeout(timeout, request).await {
-            Ok(Ok(response)) => {
-                self.metrics.requests(operation, true).inc();
-                return Ok(response);
+        request: impl Fn() -> StoreFuture<'r, T>,
+    ) -> Result<T, RequestError> {
+        let attempts = async {
+            let mut attempt = 1;
+            loop {
+                let result = request().await;
+                self.metrics.requests(operation, result.is_ok()).inc();
+                let is_temporary = |error: &StoreError| {
+                    matches!(error.kind, StoreErrorKind::Throttled | StoreErrorKind::Other)
+                };
+                if attempt == ATTEMPTS || !result.as_ref().is_err_and(is_temporary) {
+                    return result;
+                }
+                attempt += 1;
+                tokio::time::sleep(RETRY_DELAY).await;
             }
+        };
+
+        let response = tokio::time::timeout(timeout, attempts).await;
+        let has_timed_out = response.is_err();
+        let reason = match response {
+            Ok(Ok(response)) => return Ok(response),
             Ok(Err(error))
                 if error.kind == StoreErrorKind::NotFound && operation == Operation::Get =>
             {
@@ -186,21 +222,13 @@ impl Objects {
                 )
             }
             Ok(Err(error)) => error.message.trim_end_matches('.').to_owned(),
-            Err(_) => format!("no response within {} ms", timeout.as_millis()),
+            Err(_) => {
+                self.metrics.requests(operation, false).inc();
+                format!("no response within {} ms", timeout.as_millis())
+            }
         };
-        self.metrics.requests(operation, false).inc();
-        Err(format!("The request `{}` to {} fails: {reason}.", operation.name(), self.url))
-    }
-
-    /// Runs a request for records. The first failure ends all others, so that their records do not wait any longer.
-    async fn for_records<T>(&self, request: impl Future<Output = Result<T, String>>) -> Option<T> {
-        let mut is_usable = self.is_usable.subscribe();
-        let result = tokio::select! {
-            biased;
-            _ = is_usable.wait_for(|is_usable| !is_usable) => return None,
-            result = request => result,
-        };
-        result.map_err(|cause| self.on_failure(cause)).ok()
+        let cause = format!("The request `{}` to {} fails: {reason}.", operation.name(), self.url);
+        Err(RequestError { cause, has_timed_out })
     }
 }
 
@@ -214,10 +242,21 @@ impl ReplicationObjects for Objects {
     }
 
     fn upload(&self, chunks: Vec<Bytes>) -> BoxFuture<'_, Option<ObjectId>> {
-        Box::pin(self.for_records(self.put(chunks)))
+        Box::pin(async move {
+            // The first failure ends all uploads, so that their records do not wait any longer.
+            let mut is_usable = self.is_usable.subscribe();
+            let result = tokio::select! {
+                biased;
+                _ = is_usable.wait_for(|is_usable| !is_usable) => return None,
+                result = self.put(chunks) => result,
+            };
+            result.map_err(|cause| self.on_failure(cause)).ok()
+        })
     }
 
     fn download(&self, leader: BrokerId, range: ObjectRange) -> BoxFuture<'_, Option<Bytes>> {
-        Box::pin(self.for_records(self.get(leader, range)))
+        Box::pin(async move {
+            self.get(leader, range).await.map_err(|cause| self.on_failure(cause)).ok()
+        })
     }
 }

@@ -3,7 +3,6 @@
 use chronik_core::kinds;
 use chronik_core::problem::Problem;
 use chronik_core::replication::store_route::topics_for_store;
-use chronik_core::tasks::LASTING;
 
 use super::StoreReplication;
 
@@ -36,13 +35,9 @@ pub(super) fn of_node(feature: &StoreReplication) -> Option<Problem> {
         (None, _) => unconfigured("remote.log.storage.url"),
         (_, None) => unconfigured("broker.rack"),
         (Some(objects), Some(_)) => {
-            let outage = objects.outage()?;
-            if core.now().since(outage.since) < LASTING {
-                return None;
-            }
-            let cause = outage.cause;
+            let cause = objects.lasting_failure()?;
             let text = format!(
-                "Node {node} replicates directly instead of through the object store. {cause} {COST}"
+                "Node {node} often or always replicates directly instead of through the object store. {cause} {COST}"
             );
             Problem::of_node(&FAILING, node, text)
         }

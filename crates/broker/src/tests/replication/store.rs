@@ -8,6 +8,7 @@ use chronik_controller::{
 };
 use chronik_core::feature::Feature as _;
 use chronik_core::replication::leader::leader_partition::LeaderPartition;
+use chronik_core::replication::store_route::close_route;
 use chronik_env::store::{SimStore, StoreErrorKind, StoreFaults};
 use chronik_features::store::{Operation, StoreLimits, StoreOptions};
 use chronik_features::tier::TierOptions;
@@ -209,6 +210,38 @@ async fn each_fault_of_the_store_ends_in_the_direct_route_and_then_in_a_return()
 }
 
 #[tokio::test(flavor = "multi_thread")]
+async fn a_broker_that_stops_waits_for_the_store_and_then_sends_directly() {
+    let test = Test::in_use().await;
+    let leader = test.cluster.broker(1);
+    let end = append(leader, test.tp, "on its way").unwrap();
+    close_route(&leader.core).await;
+    assert_eq!(leader.storage.log(test.tp).unwrap().high_watermark(), end);
+
+    let direct = test.direct_bytes();
+    test.write(test.tp, "direct").await;
+    assert!(test.direct_bytes() > direct);
+    test.cluster.stop().await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_single_error_of_the_store_is_retried() {
+    let test = Test::in_use().await;
+    let failed =
+        || test.metric(1, "store_replication_requests_total{operation=\"put\",result=\"failed\"}");
+    test.store.set_faults(StoreFaults { error_rate: 0.2, ..StoreFaults::default() });
+
+    // All attempts of a request can fail too, so one upload that has survived an error is enough.
+    let is_retried = || async {
+        let before = (failed(), test.uploaded_bytes(), test.direct_bytes());
+        test.write(test.tp, "retried").await;
+        failed() > before.0 && test.uploaded_bytes() > before.1 && test.direct_bytes() == before.2
+    };
+    let attempts = async { while !is_retried().await {} };
+    tokio::time::timeout(Duration::from_secs(60), attempts).await.expect("a retried upload");
+    test.cluster.stop().await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
 async fn other_topics_and_followers_in_the_same_rack_do_not_use_the_store() {
     let test = Test::start([Some("a"), Some("a"), Some("b")], NEVER).await;
     test.write_until("the use of the store", || test.downloaded_bytes(3) > 0).await;
@@ -251,6 +284,15 @@ async fn a_follower_returns_to_the_in_sync_set_while_the_others_wait_for_the_sto
     let partition = test.cluster.broker(1).partitions.by_id(test.tp).unwrap();
     assert_eq!(partition.read_leader(LeaderPartition::isr_len), Some(3));
     test.assert_equal_replicas();
+    test.cluster.stop().await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_node_deletes_its_own_objects_without_a_listing() {
+    let test = Test::start([Some("a"), Some("b"), Some("c")], Duration::from_secs(3)).await;
+    test.write_until("the use of the store", || test.uses_store()).await;
+    test.store.set_faults(StoreFaults { omission_rate: 1.0, ..StoreFaults::default() });
+    eventually("the deletion", || test.objects().is_empty()).await;
     test.cluster.stop().await;
 }
 
