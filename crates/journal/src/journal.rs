@@ -23,6 +23,12 @@ pub struct Journal {
 }
 
 impl Journal {
+    /// The number of the last group that is durable.
+    #[must_use]
+    pub fn last_durable_group(&self) -> u64 {
+        self.shared.last_durable_group.load(Ordering::Acquire)
+    }
+
     /// Reserves space for records with `bytes` of batches.
     ///
     /// # Errors

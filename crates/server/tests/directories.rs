@@ -352,6 +352,22 @@ fn a_copy_from_before_a_clean_stop_is_refused_in_any_place() {
 }
 
 #[test]
+fn a_copy_from_before_a_crash_is_refused_in_another_place() {
+    let machine = Machine::with_records("dir-crash-copy", &[]);
+    let node = machine.start("a,b", &[]);
+    machine.run(&node, "cp -a a/journal early; chronik produce later x");
+    let noted = machine.shell("cat a/journal-position");
+    machine.run(&node, "chronik produce later y");
+    wait_until("a later position", || machine.shell("cat a/journal-position") != noted);
+    drop(node);
+
+    machine.shell("mv a/journal moved");
+    machine.refuses("a,b", &["journal.dir=early"], "lacks its last records");
+    let node = machine.start("a,b", &["journal.dir=moved"]);
+    assert_eq!(machine.run(&node, "chronik consume later --all"), "x\ny\n");
+}
+
+#[test]
 fn a_second_journal_is_refused_until_it_is_removed() {
     const FILES: &str = "for name in journal metadata-snapshots incarnations features";
     let machine = Machine::with_records("dir-journals", &[]);

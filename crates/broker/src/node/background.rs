@@ -35,8 +35,8 @@ use tokio::task::coop::consume_budget;
 
 use crate::Broker;
 use crate::node::broker_lifecycle::Lifecycle;
-use crate::node::mount_watch;
 use crate::node::{cordon, reserve};
+use crate::node::{journal_position, mount_watch};
 
 /// The maximum number of logs that one blocking call deletes. On busy cores each call waits for the scheduler, so
 /// with a call for each log, clients could create logs faster than the node deletes them.
@@ -49,6 +49,7 @@ pub(crate) fn spawn(broker: &Arc<Broker>, lifecycle: &Arc<Lifecycle>) {
     broker.monitoring.start();
     broker.spawn(disk_watch::run(core()));
     broker.spawn(mount_watch::run(core()));
+    broker.spawn(journal_position::run(core()));
     broker.spawn(reserve::run(core()));
     broker.spawn(timed_flush::run(core()));
     broker.spawn(journal_erasure::run(core()));

@@ -108,6 +108,14 @@ pub enum IdentityError {
         /// The file that has recorded later starts.
         record: PathBuf,
     },
+    /// The journal has moved, and lacks groups that were durable.
+    #[error("{} is an outdated copy of the journal, and lacks its last records; use the original, or move it while the node is stopped; see docs/disks.md#move-the-journal. To give up those records, remove {}", copy.display(), record.display())]
+    ShortJournalCopy {
+        /// The directory of the journal.
+        copy: PathBuf,
+        /// The file that has recorded later groups.
+        record: PathBuf,
+    },
     /// `journal.dir` was copied before the last writes to its original.
     #[error("{} is an outdated copy of the journal {}, and lacks its last records; remove the copy, and move the journal while the node is stopped; see docs/disks.md#move-the-journal", copy.display(), original.display())]
     EarlyJournalCopy {

@@ -11,7 +11,7 @@ use chronik_journal::FoundJournal;
 use crate::node::identity::IdentityError;
 use crate::node::meta_properties::MetaProperties;
 use crate::node::start::JOURNAL_DIR;
-use crate::node::{incarnations, journal_starts};
+use crate::node::{incarnations, journal_position, journal_starts};
 
 /// The journal of a node; `None` before it has written one. `configured` is `journal.dir`.
 ///
@@ -44,6 +44,7 @@ pub fn find_journal(
     }
     if let Some(found) = journal.as_ref().or(other.as_ref()) {
         journal_starts::check(disk, log_dirs, &found.dir)?;
+        journal_position::check(disk, log_dirs, &found.dir)?;
     }
 
     match (journal, other) {
