@@ -39,7 +39,7 @@ pub(super) struct Objects {
     rng: Rng,
 
     state: Mutex<State>,
-    /// Follows from `state`, and changes only under its lock.
+    /// Derived from `state`; it changes only under its lock.
     is_usable: watch::Sender<bool>,
     /// The objects of this node since the last [`Objects::take_uploaded`], also those whose upload has failed.
     uploaded: Mutex<Vec<String>>,

@@ -102,7 +102,7 @@ impl From<StreamClosed> for SessionEnd {
 /// The streams of a session and the messages to send.
 struct Outgoing {
     streams: Streams,
-    /// What the leader was last told by [`ToLeader::ReadsStore`].
+    /// The value of the last [`ToLeader::ReadsStore`].
     reads_store: bool,
     acks: AckBatch,
     to_subscribe: VecDeque<TopicPartition>,
