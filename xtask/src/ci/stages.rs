@@ -158,7 +158,7 @@ pub const SOAK: &[Stage] = &[
     Stage::new(
         "rack-mutations",
         60,
-        "cargo xtask sim --with cross-rack --groups none --detect skip_object_checksum",
+        "cargo xtask sim --with faults,cross-rack --groups none --detect skip_object_checksum",
     ),
     Stage::new(
         "table-mutations",
