@@ -43,7 +43,9 @@ impl Position {
 }
 
 fn place_of(journal: &Path) -> u32 {
-    crc32c(journal.as_os_str().as_encoded_bytes())
+    // A command can name the same directory by a relative path.
+    let path = std::path::absolute(journal).unwrap_or_else(|_| journal.to_owned());
+    crc32c(path.as_os_str().as_encoded_bytes())
 }
 
 /// Refuses a journal that has moved, and lacks a group that was durable. In its old place, recovery judges its damage.

@@ -44,11 +44,14 @@ pub fn find_journal(
     }
     if let Some(found) = journal.as_ref().or(other.as_ref()) {
         journal_starts::check(disk, log_dirs, &found.dir)?;
-        journal_position::check(disk, log_dirs, &found.dir)?;
     }
 
     match (journal, other) {
-        (journal, None) => Ok(journal),
+        (None, None) => Ok(None),
+        (Some(journal), None) => {
+            journal_position::check(disk, log_dirs, &journal.dir)?;
+            Ok(Some(journal))
+        }
         (Some(first), Some(second)) => Err(IdentityError::TwoJournals(first.dir, second.dir)),
         (None, Some(found)) => Err(IdentityError::JournalElsewhere {
             found: found.dir,
