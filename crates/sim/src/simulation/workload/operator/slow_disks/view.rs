@@ -41,6 +41,16 @@ pub async fn disk_report(cluster: &mut Cluster, node: NodeId) -> Option<DiskRepo
     report.await.flatten()
 }
 
+/// Whether a node reports that the metadata quorum has no leader.
+pub async fn reports_no_quorum(cluster: &mut Cluster, node: NodeId) -> bool {
+    let request = DescribeClusterRequest { include_problems: true, ..Default::default() };
+    let reported =
+        cluster.ask(node, (DESCRIBE_CLUSTER_VERSION, REQUEST_TIMEOUT), &request, |response| {
+            response.problems.iter().any(|problem| problem.kind == "no_quorum")
+        });
+    reported.await == Some(true)
+}
+
 /// Whether each partition with three replicas is as expected in the metadata of `observer`. Internal topics count too.
 pub async fn check_partitions(
     cluster: &mut Cluster,
