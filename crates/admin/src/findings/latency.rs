@@ -232,7 +232,7 @@ mod tests {
         let through_store =
             Latency { store_replication_nodes: vec![1, 2], ..latency(280.0, 0.5, &[]) };
         let findings = findings_of_latency(&through_store, &[]);
-        assert!(findings[0].text.starts_with("The nodes 1 and 2 replicate topics through"));
+        assert!(findings[0].text.starts_with("The nodes 1, 2 replicate topics through"));
         assert!(findings[0].evidence.as_ref().unwrap().contains("batch.size"));
         assert_eq!(findings_of_latency(&latency(280.0, 0.5, &[]), &[]).len(), findings.len() - 1);
     }

@@ -89,7 +89,9 @@ fn earlier_failures_do_not_recur() {
 
 #[test]
 fn every_mutation_is_detected() {
-    for mutation in mutations::ALL.iter().chain(DRIVER_MUTATIONS) {
+    // This model has no object store. The simulator of the whole cluster detects that mutation.
+    let modeled = mutations::ALL.iter().filter(|mutation| **mutation != "skip_object_checksum");
+    for mutation in modeled.chain(DRIVER_MUTATIONS) {
         mutations::enable(Some(mutation));
         // The state machines and the simulated log also have assertions.
         let attempt = |seed| std::panic::catch_unwind(|| run(seed, &mut BTreeMap::new()));
