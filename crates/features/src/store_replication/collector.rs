@@ -20,6 +20,8 @@ const DELETIONS_AT_ONCE: usize = 64;
 const OWN_ROUNDS_PER_LISTING: u32 = 3;
 /// The pause after a slow listing, as a multiple of its time.
 const SLOW_LISTING_PAUSE: u32 = 20;
+/// The longest pause, in intervals. A listing is also slow while the store hangs, and then leaves more to delete.
+const PAUSE_INTERVALS_MAX: u32 = 10;
 
 /// Deletes the objects of this node after one to two intervals.
 pub(super) async fn delete_own(feature: &StoreReplication, objects: &Objects) {
@@ -44,7 +46,8 @@ pub(super) async fn delete_left(feature: &StoreReplication, objects: &Objects) {
     loop {
         let began = core.now();
         let listed = list_all(feature, objects).await;
-        let pause = interval.max(core.now().since(began) * SLOW_LISTING_PAUSE);
+        let pause = core.now().since(began) * SLOW_LISTING_PAUSE;
+        let pause = pause.clamp(interval, interval * PAUSE_INTERVALS_MAX);
 
         let result = match listed {
             Ok(listed) => {
