@@ -12,7 +12,7 @@ use std::ops::Range;
 
 use chronik_metadata::DeletedTopic;
 use chronik_metadata::record::{ClosedLog, SavedPosition, TierKind, TierPointer};
-use chronik_types::{PartitionId, TopicId};
+use chronik_types::{PartitionId, TopicId, TopicPartition};
 
 /// Whether a pointer names objects, or at least keeps the offset at which its partition continues.
 #[must_use]
@@ -74,6 +74,32 @@ pub fn trimmed(topic: &DeletedTopic, pointer: &TierPointer) -> TierPointer {
         Some(log) if pointer.kind() == TierKind::Backup => crate::with_start(pointer, log.start),
         _ => pointer.clone(),
     }
+}
+
+/// What a restore appends of one partition of a replaced topic.
+#[derive(Clone, Debug, PartialEq)]
+pub struct ReplacedLog {
+    /// The records that were not trimmed.
+    pub records: TierPointer,
+    /// The log end offset. The offsets of trimmed records stay used, because groups have their positions behind them.
+    pub end: i64,
+}
+
+/// The log of a partition of a replaced topic; `None` if nothing was ever written to it.
+#[must_use]
+pub fn replaced_log(topic: &DeletedTopic, partition: PartitionId) -> Option<ReplacedLog> {
+    let closed = topic.logs.get(&partition)?;
+    // Only the pointer tells which records exist. Local retention can have emptied the leader's disk.
+    let records = match topic.pointers.get(&partition).filter(|pointer| is_in_use(pointer)) {
+        Some(pointer) => trimmed(topic, pointer),
+        None => {
+            let tp = TopicPartition { topic_id: topic.id(), partition };
+            TierPointer::empty(tp, TierKind::Backup, 0, closed.end)
+        }
+    };
+
+    let end = closed.end.max(records.end);
+    (end > 0).then_some(ReplacedLog { records, end })
 }
 
 /// The pointer with which the topic `new` takes over the objects of another one. Their names stay.
@@ -233,7 +259,7 @@ pub fn resume_groups<'p>(
 #[cfg(test)]
 mod tests {
     use chronik_metadata::record::TierObject;
-    use chronik_types::{TopicPartition, Uuid};
+    use chronik_types::Uuid;
     use proptest::prelude::*;
 
     use super::*;
@@ -310,6 +336,32 @@ mod tests {
         deleted.pointers.insert(0, pointer(0..10).into());
         deleted.logs.insert(0, ClosedLog { end: 12, markers: 2, ..Default::default() });
         assert_eq!(missing_offsets(&deleted), []);
+    }
+
+    #[test]
+    fn a_replaced_log_has_its_uploaded_records_unless_they_were_trimmed() {
+        let backup = |offsets| TierPointer { kind: TierKind::Backup.into(), ..pointer(offsets) };
+        for (saved, local, expected) in [
+            (Some(pointer(0..10)), 0..10, Some((0..10, 10))),
+            // Local retention has removed some or all records from the disk.
+            (Some(pointer(2..10)), 7..10, Some((2..10, 10))),
+            (Some(pointer(2..10)), 10..10, Some((2..10, 10))),
+            (Some(pointer(2..10)), 12..12, Some((2..10, 12))),
+            // Only a trim moves the local start of a compacted topic.
+            (Some(backup(0..10)), 7..10, Some((7..10, 10))),
+            (Some(backup(0..10)), 10..10, Some((10..10, 10))),
+            (None, 10..10, Some((10..10, 10))),
+            (None, 0..0, None),
+        ] {
+            let mut replaced = DeletedTopic::default();
+            replaced.pointers.extend(saved.map(|pointer| (0, std::sync::Arc::new(pointer))));
+            let closed = ClosedLog { start: local.start, end: local.end, ..Default::default() };
+            replaced.logs.insert(0, closed);
+
+            let log = replaced_log(&replaced, 0);
+            let offsets = log.map(|log| (log.records.log_start..log.records.end, log.end));
+            assert_eq!(offsets, expected, "{local:?}");
+        }
     }
 
     #[test]

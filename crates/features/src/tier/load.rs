@@ -39,6 +39,8 @@ struct MissingMarker {
 /// The records of a topic that the restore of one topic has replaced.
 struct NewerRecords {
     pointer: Arc<TierPointer>,
+    /// Their log end offset in the replaced topic.
+    end: i64,
     /// The new offset of their offset 0.
     shift: Offset,
     epoch: LeaderEpoch,
@@ -49,18 +51,14 @@ impl NewerRecords {
     fn of(image: &MetadataImage, restored: &TierPointer) -> Option<Self> {
         let restore = image.topic_restore(restored.topic_id.into())?;
         let replaced = image.deleted_topic(restore.newer_id?.into())?;
-        let log = replaced.logs.get(&restored.partition)?;
-        let pointer = match replaced.pointers.get(&restored.partition) {
-            Some(pointer) if log.start < log.end => undo::trimmed(replaced, pointer),
-            // The offsets of trimmed records stay used, because groups have their positions behind them.
-            _ => TierPointer::empty(restored.tp(), TierKind::Backup, 0, log.end),
-        };
-        if pointer.end == 0 {
-            return None;
-        }
+        let log = undo::replaced_log(replaced, restored.partition)?;
 
-        let shift = Offset(undo::shift(restored));
-        Some(Self { pointer: Arc::new(pointer), shift, epoch: LeaderEpoch(restore.newer_epoch) })
+        Some(Self {
+            pointer: Arc::new(log.records),
+            end: log.end,
+            shift: Offset(undo::shift(restored)),
+            epoch: LeaderEpoch(restore.newer_epoch),
+        })
     }
 }
 
@@ -152,15 +150,15 @@ async fn append_newer(
     partition: &Partition,
     newer: &NewerRecords,
 ) -> Result<(), RoundError> {
-    let NewerRecords { pointer, shift, epoch } = newer;
+    let NewerRecords { pointer, end, shift, epoch } = newer;
     let log = &partition.log;
-    while log.end().0 < shift.0 + pointer.end {
+    while log.end().0 < shift.0 + end {
         let mut appends = Appends::after(log.end(), log.leader_epoch());
         appends.fill(*shift).map_err(invalid_backup)?;
         appends.epoch = *epoch;
 
         let from = Offset(appends.end.since(*shift).max(pointer.log_start));
-        let mut next = from;
+        let mut next = Offset(*end);
         if from.0 < pointer.end {
             let read =
                 wait_for(|| tier.cache.read(pointer, from, read_limit(tier, pointer))).await?;

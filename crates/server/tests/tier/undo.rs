@@ -208,6 +208,19 @@ fn trimmed_records_of_a_compacted_newer_topic_stay_deleted() {
 }
 
 #[test]
+fn newer_records_return_also_if_only_the_store_has_them() {
+    let store = Store::new("tiered-newer");
+    let site = add_orders(store.start("tiered-newer", &[BACKUP]));
+    site.run("topic delete orders --yes && chronik topic create orders -c local.retention.ms=1");
+    site.run("produce orders new");
+    site.retry_until("tier status orders -f json", "\"local_start\": 1");
+
+    site.run("topic restore orders --keep-newer --yes");
+
+    assert_eq!(site.run(&format!("consume orders {VALUES}")), "0 1,1 2,2 3,3 4,4 5,5 new,");
+}
+
+#[test]
 fn a_group_gets_new_records_after_a_newer_topic_without_records() {
     let store = Store::new("emptied-newer");
     let site = with_orders(&store, "emptied-newer");
