@@ -102,27 +102,6 @@ def keyed(run: Run) -> Figures:
     return percentiles(measured) | {"later_p99_ms": later["p99_ms"], "max_ms": max(measured), "records": len(times_ms)}
 
 
-def first_records(run: Run) -> Figures:
-    """`chronik bench` starts within milliseconds, and measures its first record too."""
-    path = run.nodes.scratch() / "samples.csv"
-    run.bench("produce", "--rate", LOW_RATE, "--samples", path)
-
-    rows = [line.split(",") for line in path.read_text().splitlines() if line[0].isdigit()]
-    times_ms = [float(ms) for _, ms in sorted(rows)]
-    print_course(times_ms, LOW_RATE, 1)
-    return percentiles(times_ms) | {"sync_p99_ms": percentiles(run.nodes.idle_sync_times_ms)["p99_ms"]}
-
-
-def record_cost(run: Run) -> Figures:
-    switches_before = run.nodes.context_switches()
-    cpu_before = run.nodes.cpu_seconds()
-    records = run.bench("e2e", "--rate", LOW_RATE)["records"]
-
-    cpu_s = run.nodes.cpu_seconds() - cpu_before
-    switches = run.nodes.switches_since(switches_before)
-    return {"cpu_us_per_record": 1e6 * cpu_s / records, "switches_per_record": switches / records}
-
-
 def java(values: str, run: Run) -> Figures:
     return rates(run.java(values))
 
@@ -207,7 +186,6 @@ LOADS = {
     "java-1": Load(partial(java, "random"), 1, 4),
     "java-24": Load(partial(java, "random"), 24, 6, fills_buffers=True),
     "java-json": Load(partial(java, "json"), 24, 6, fills_buffers=True),
-    "java-letters": Load(partial(java, "letters"), 24, 6, fills_buffers=True),
     "commits": Load(partial(operations, "commits", 4), 1, 3, rehearsal_s=6),
     "transactions": Load(partial(operations, "transactions", 4), 2, 3, rehearsal_s=8),
     "end-to-end": Load(partial(end_to_end, LOW_RATE), 1, 4, rehearsal_s=6, rehearse=partial(end_to_end, 5 * LOW_RATE)),
@@ -220,8 +198,6 @@ LOADS = {
     "java-keyed": Load(keyed, 600, 90, rehearsal_s=4, needs_new_topic=True),
     "librdkafka-2000": Load(partial(librdkafka, SPREAD), 2000, 5, rehearsal_s=10, fills_buffers=True, keeps_topic=True),
     "topics": Load(partial(operations, "topics", TOPICS), 1, rehearsal_s=1, keeps_topic=True),
-    "first-records": Load(first_records, 6, 8, needs_new_nodes=True),
-    "record-cost": Load(record_cost, 6, 5, needs_new_nodes=True),
     "keys-1-12": Load(partial(saturation, 1), 12, SATURATION_S, needs_new_nodes=True),
     "keys-8-12": Load(partial(saturation, 8), 12, SATURATION_S, needs_new_nodes=True),
     "keys-8-100": Load(partial(saturation, 8), 100, SATURATION_S, needs_new_nodes=True),

@@ -71,9 +71,8 @@ SETUPS = {
         Layout(has_warm_up=False),
     ),
     "small": Setup(SMALL, ("java-keyed",)),
-    "new-fast": Setup(FAST, ("first-records", "record-cost"), ("chronik",), NEW_CLUSTER),
-    "new-cloud": Setup(CLOUD, ("first-records", "record-cost"), ("chronik",), NEW_CLUSTER),
-    "replicated": Setup(FAST, ("java-24", "java-letters"), ("chronik",), Layout(nodes=3)),
+    # The cost of writes for the table `sizing`.
+    "replicated": Setup(FAST, ("java-24",), ("chronik",), Layout(nodes=3)),
     "one-disk": Setup(NARROW, ("sustained",), ("chronik",)),
     "two-disks": Setup(NARROW, ("sustained",), ("chronik",), Layout(disks=2)),
     "failover": Setup(FAST, ("kill-leader", "kill-controller"), layout=NEW_CLUSTER),

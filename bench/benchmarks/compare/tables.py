@@ -12,11 +12,11 @@ from benchmarks.report import cell, number, table
 class SeparateTable(NamedTuple):
     """A table that can be measured alone, and therefore states its own conditions."""
 
-    setups: list[str]
+    setup: str
     rows: list[Row]
 
     def needs(self, setup: str, load: str) -> bool:
-        return setup in self.setups and any(row.load == load for row in self.rows)
+        return setup == self.setup and any(row.load == load for row in self.rows)
 
 
 LATENCY = Row("latency at 1,000 records/s, p50, ms", "latency", "p50_ms")
@@ -80,12 +80,6 @@ ROWS = {
         Row("longest latency, ms", "java-keyed", "max_ms"),
         Row("write operations per GB", "java-keyed", "operations_per_gb"),
     ],
-    "replicated": [
-        Row("random bytes, MB/s", "java-24"),
-        Row("random bytes, CPU seconds per GB on all nodes", "java-24", "cpu_s_per_gb"),
-        Row("random letters, MB/s", "java-letters"),
-        Row("random letters, CPU seconds per GB on all nodes", "java-letters", "cpu_s_per_gb"),
-    ],
 }
 READERS = [
     Row("MB/s together", "readers"),
@@ -93,20 +87,11 @@ READERS = [
     Row("TLS, MB/s together", "readers-tls"),
     Row("TLS, CPU seconds", "readers-tls", "cpu_s"),
 ]
-NEW_NODES = [
-    Row("latency at 1,000 records/s, p50, ms", "first-records", "p50_ms"),
-    Row("latency at 1,000 records/s, p99, ms", "first-records", "p99_ms"),
-    Row("a sync of the idle disk, p99, ms", "first-records", "sync_p99_ms"),
-    Row("with one reader: CPU per record on all nodes, µs", "record-cost", "cpu_us_per_record"),
-    Row("with one reader: context switches per record on all nodes", "record-cost", "switches_per_record"),
-]
 SEPARATE_TABLES = {
-    "readers": SeparateTable(["fast"], READERS),
-    "cloud": SeparateTable(["cloud"], ROWS["cloud"]),
-    "saturated": SeparateTable(["saturated"], ROWS["saturated"]),
-    "replicated": SeparateTable(["replicated"], ROWS["replicated"]),
-    "small": SeparateTable(["small"], ROWS["small"]),
-    "new-nodes": SeparateTable(["new-fast", "new-cloud"], NEW_NODES),
+    "readers": SeparateTable("fast", READERS),
+    "cloud": SeparateTable("cloud", ROWS["cloud"]),
+    "saturated": SeparateTable("saturated", ROWS["saturated"]),
+    "small": SeparateTable("small", ROWS["small"]),
 }
 KILLS = {"kill-leader": "a leader", "kill-controller": "a leader and controller"}
 
@@ -146,9 +131,6 @@ class Results:
 
         readers = [[row.text, *self.cells("fast", row)] for row in READERS]
         tables["readers"] = table(["six readers of the same 1 GB", *titles("fast")], readers)
-
-        new_nodes = [[row.text, *self.cells("new-fast", row), *self.cells("new-cloud", row)] for row in NEW_NODES]
-        tables["new-nodes"] = table(["Chronik", "fast disk", "cloud disk"], new_nodes)
 
         disks = [self.cells(setup, Row("", "sustained"))[0] for setup in ("one-disk", "two-disks")]
         tables["disks"] = table(["", "one disk", "two disks"], [["Chronik, MB/s", *disks]])

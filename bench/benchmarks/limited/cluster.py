@@ -41,7 +41,6 @@ class LimitedCluster(LoadedCluster):
         self.layout = layout
         self.volumes = volumes
         self.tls_settings: list[str] = []
-        self.idle_sync_times_ms: list[float] = []
 
         # By default, Kafka keeps the files of a deleted topic for a minute.
         settings = (
@@ -180,7 +179,6 @@ def started(
 
         nodes = LimitedCluster(stack, system, layout, volumes, overrides or {})
         nodes.use(disk)
-        nodes.idle_sync_times_ms = volumes[0].sync_times_ms()
         with nodes:
             try:
                 yield nodes

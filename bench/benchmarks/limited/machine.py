@@ -37,18 +37,24 @@ def prepare(parser: argparse.ArgumentParser) -> Conditions:
     return conditions(real_clients.install())
 
 
-def conditions(librdkafka: str) -> Conditions:
+def of_chronik() -> Conditions:
+    """The machine, the day and the program."""
     cpu = re.search(r"model name\s*: (.*)", Path("/proc/cpuinfo").read_text())
-    with mounted() as volume:
-        syncs = sorted(volume.sync_times_ms())
     return {
         "date": datetime.date.today().isoformat(),
         "cpu": cpu[1] if cpu else platform.machine(),
         "cores": os.cpu_count(),
         "memory_gb": round(os.sysconf("SC_PHYS_PAGES") * os.sysconf("SC_PAGE_SIZE") / (1 << 30)),
-        "sync_ms": syncs[len(syncs) // 2],
         "chronik": command([programs.SERVER, "--version"]).split()[1],
         "is_built": programs.SERVER == programs.BUILT,
+    }
+
+
+def conditions(librdkafka: str) -> Conditions:
+    with mounted() as volume:
+        syncs = sorted(volume.sync_times_ms())
+    return of_chronik() | {
+        "sync_ms": syncs[len(syncs) // 2],
         "kafka": loaded_cluster.kafka_version(),
         "java": command(["java", "--version"]).split()[1],
         "librdkafka": librdkafka,
@@ -58,10 +64,12 @@ def conditions(librdkafka: str) -> Conditions:
 def describe(of: Conditions, systems: Collection[str], client: str = "") -> str:
     """`client` takes the place of the version of librdkafka."""
     build = "`cargo build --release`" if of["is_built"] else "from `CHRONIK_BIN`"
-    versions = {
-        "chronik": f"Chronik {of['chronik']} ({build})",
-        "kafka": f"Apache Kafka {of['kafka']} on Java {of['java']}",
-    }
-    measured = ", ".join(text for system, text in versions.items() if system in systems)
+    versions = []
+    if "chronik" in systems:
+        versions.append(f"Chronik {of['chronik']} ({build})")
+    if "kafka" in systems:
+        versions.append(f"Apache Kafka {of['kafka']} on Java {of['java']}")
+
+    measured = ", ".join(versions)
     client = client or f"librdkafka {of['librdkafka']}"
     return f"{of['cpu']}, {of['cores']} cores, {of['memory_gb']} GB; {of['date']}. {measured}, {client}."

@@ -40,7 +40,6 @@ public record Task(String topic, int seconds, int amount, Map<String, Object> se
         return switch (name) {
             case "random" -> Writes.atFullRate(this, Values.random());
             case "json" -> Writes.atFullRate(this, Values.json());
-            case "letters" -> Writes.atFullRate(this, Values.letters());
             case "random-keys" -> Writes.withKeysAtFullRate(this);
             case "fill" -> Writes.fill(this);
             case "keyed" -> Writes.keyed(this);

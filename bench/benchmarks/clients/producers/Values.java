@@ -40,16 +40,6 @@ final class Values {
         return cycle(orders);
     }
 
-    /** Random capital letters, which Kafka's `ProducerPerformance` sends too. LZ4 finds short matches in them, but gains nothing. */
-    static Supplier<byte[]> letters() {
-        var random = ThreadLocalRandom.current();
-        var pool = new byte[POOL][BYTES];
-        for (byte[] value : pool) {
-            for (int at = 0; at < BYTES; at++) value[at] = (byte) random.nextInt('A', 'Z' + 1);
-        }
-        return cycle(pool);
-    }
-
     static Supplier<byte[]> cycle(byte[][] pool) {
         return Stream.iterate(0, index -> (index + 1) % POOL).map(index -> pool[index]).iterator()::next;
     }
