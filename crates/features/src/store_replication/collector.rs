@@ -16,6 +16,8 @@ use super::StoreReplication;
 use super::objects::{Objects, RequestError};
 
 const DELETIONS_AT_ONCE: usize = 64;
+/// The number of objects that a node remembers while their deletion fails. The listings find the others.
+const REPEATED_DELETIONS_MAX: usize = 10_000;
 /// A node deletes its own objects this many times between two listings, so that the listings do not take them for left.
 const OWN_ROUNDS_PER_LISTING: u32 = 3;
 /// The pause after a slow listing, as a multiple of its time.
@@ -28,11 +30,16 @@ pub(super) async fn delete_own(feature: &StoreReplication, objects: &Objects) {
     let interval = feature.store.limits.collection_interval / OWN_ROUNDS_PER_LISTING;
     let mut retry =
         feature.core.retry("delete its replication objects", Backoff::new(interval, interval));
+
+    let mut due = Vec::new();
     loop {
-        let uploaded = objects.take_uploaded();
+        due.extend(objects.take_uploaded());
         tokio::time::sleep(interval).await;
-        // The listing finds what this leaves.
-        retry.record(delete(feature, objects, &uploaded).await);
+
+        // Failed deletions are repeated, because the listings pause for minutes after an outage of the store.
+        let result = delete(feature, objects, &due).await;
+        due.truncate(if result.is_ok() { 0 } else { REPEATED_DELETIONS_MAX });
+        retry.record(result);
     }
 }
 

@@ -297,6 +297,21 @@ async fn a_node_deletes_its_own_objects_without_a_listing() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+async fn a_node_repeats_the_deletions_that_an_outage_has_prevented() {
+    let test = Test::start([Some("a"), Some("b"), Some("c")], Duration::from_secs(3)).await;
+    test.write_until("the use of the store", || test.uses_store()).await;
+    let without_listings = StoreFaults { omission_rate: 1.0, ..StoreFaults::default() };
+
+    test.store.set_faults(StoreFaults { outage: Some(StoreErrorKind::Denied), ..without_listings });
+    let failures = "store_replication_requests_total{operation=\"delete\",result=\"failed\"}";
+    test.write_until("a failed deletion", || test.metric(1, failures) > 0).await;
+    test.store.set_faults(without_listings);
+
+    eventually("the deletion", || test.objects().is_empty()).await;
+    test.cluster.stop().await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
 async fn the_objects_of_all_nodes_are_deleted_and_nothing_else() {
     let test = Test::start([Some("a"), Some("b"), Some("c")], Duration::from_millis(500)).await;
     test.write_until("an object", || !test.objects().is_empty()).await;
