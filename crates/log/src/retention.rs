@@ -23,6 +23,7 @@ use crate::error::{DiskError, ReadError, TruncateError};
 use crate::log::{Log, WrittenLog};
 use crate::mutations;
 use crate::producer_snapshot::{encode, encode_kafka};
+use crate::producers::Producers;
 use crate::segment::path_of;
 use crate::volume::{SharedVolume, Volume};
 
@@ -312,7 +313,18 @@ impl Log {
             let source = written.segments.producer_loader(&self.shared, first_kept, first_kept);
             (first_kept, source, dir, written.generation.load(Ordering::Acquire))
         };
-        let producers = source.load()?.producers;
+
+        let producers = match source.load() {
+            Ok(loaded) => loaded.producers,
+            // No repair restores records below the log start offset, so the segment would block retention forever.
+            // The state then begins with the remaining batches, as in a new replica.
+            Err(error) if error.damaged_segment().is_some() => {
+                tracing::warn!(%error, "removing a damaged segment without the state of its producers");
+                Producers::default()
+            }
+            Err(error) => return Err(error),
+        };
+
         // Replaced atomically: it can be the only copy of the state from segments that were removed
         // earlier.
         let bytes = [("producers", encode(&producers)), ("snapshot", encode_kafka(&producers))];

@@ -266,3 +266,25 @@ fn wrong_length_of_a_segment_deletes_no_record() {
     test.storage.retention_round();
     assert_eq!(test.log.start(), Offset(0));
 }
+
+#[test]
+fn retention_removes_a_damaged_segment_that_a_missing_snapshot_needs() {
+    let test = written(1);
+    let segments = of_kind(&test.disk, ".log");
+    let (second, _) =
+        crate::segment::parse_file_name(segments[1].file_name().unwrap().to_str().unwrap())
+            .unwrap();
+    let producers = test.log.producers().unwrap().len();
+    test.disk.remove_file(&segments[1].with_extension("producers")).unwrap();
+    test.disk.open(&segments[0], OpenMode::READ_WRITE).unwrap().set_len(100).unwrap();
+    let mut test = restart(test);
+
+    test.log.advance_high_watermark(test.log.end());
+    test.log.set_start(second).unwrap();
+    test.sync_journal();
+    let report = test.storage.retention_round();
+
+    assert!(report.errors.is_empty(), "{report:?}");
+    assert_eq!(of_kind(&test.disk, ".log"), segments[1..]);
+    assert_eq!(restart(test).log.producers().unwrap().len(), producers);
+}
