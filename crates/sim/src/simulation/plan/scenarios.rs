@@ -118,6 +118,11 @@ impl Plan {
             // The size of a file limits that of a group, and so the bytes for each sync.
             self.sizes.journal_file_bytes = 1 << 20;
         }
+        if self.scenarios.contains(&Scenario::SlowDiskRestarts) {
+            // A node that stops waits only 15 s for the slow one. With these small files, direct writes have a few
+            // kilobytes for several syncs, which is too slow to catch up in that time.
+            self.sizes.has_direct_writes = false;
+        }
         self.keep_defaults(&TIME_LIMITS);
     }
 }
