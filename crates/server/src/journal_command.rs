@@ -15,6 +15,7 @@ use chronik_cli::{Exit, JournalCommand, NodeArgs, print_error};
 use chronik_config::NodeConfig;
 use chronik_env::{Disk, Env, RealDisk};
 use chronik_journal::SkipPlan;
+use chronik_types::BrokerId;
 
 use crate::config_command::{self, NoConfig};
 
@@ -33,6 +34,10 @@ enum JournalError {
     Running(PathBuf),
     #[error(transparent)]
     Identity(#[from] chronik_broker::IdentityError),
+    #[error(
+        "{path} belongs to node.id {found}, not {expected}; pass the `--config` of that node, or add `--override node.id={found}`"
+    )]
+    OtherNode { path: PathBuf, found: BrokerId, expected: BrokerId },
     #[error("{0}: the file is missing or has no cluster.id; restore it")]
     NoClusterId(PathBuf),
     #[error(
@@ -134,6 +139,18 @@ fn find_damage(
         volumes(disk, config).map(|data| (data, data.join(VOLUME_JOURNAL), vec![data.clone()]));
     for (data, dir, data_dirs) in [(&data, dir, shared)].into_iter().chain(others) {
         let properties = MetaProperties::read(disk, data)?;
+        // The journal would only say that it belongs to another node, which suggests swapped disks.
+        if let Some(found) = &properties
+            && found.node_id != config.node_id
+        {
+            let path = MetaProperties::path(data);
+            return Err(JournalError::OtherNode {
+                path,
+                found: found.node_id,
+                expected: config.node_id,
+            });
+        }
+
         let identity = properties.and_then(|found| Some((found.cluster_id?, found.directory_id)));
         let (cluster_id, directory_id) =
             identity.ok_or_else(|| JournalError::NoClusterId(MetaProperties::path(data)))?;

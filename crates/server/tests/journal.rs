@@ -134,6 +134,22 @@ impl QuietNode {
 }
 
 #[test]
+fn a_skip_without_the_id_of_the_node_names_it() {
+    let directory = Directory::new("journal-node-id");
+    let data = directory.0.join("data");
+    let settings = ["listeners=PLAINTEXT://127.0.0.1:0", "admin.listener=", "node.id=3"];
+    Node::start_with(&data, &settings).stop();
+    let skip = |options: &[&str]| {
+        let mut skip = Command::new(env!("CARGO_BIN_EXE_chronik"));
+        skip.args(["journal", "skip", "--data-dir"]).arg(&data).args(options).output().unwrap()
+    };
+
+    let error = String::from_utf8(skip(&[]).stderr).unwrap();
+    assert!(error.contains("add `--override node.id=3`"), "{error}");
+    assert!(skip(&["--override", "node.id=3"]).status.success());
+}
+
+#[test]
 fn the_only_replica_loses_exactly_the_named_records() {
     let mut node = QuietNode::new("journal-record", &[]);
     node.restart(&[]);
