@@ -54,7 +54,8 @@ impl CauseKind {
                 "Records that the leader has on disk are uploaded again. For the others, put the \
                  object back, for example from an earlier version in the bucket, or, if its topic \
                  is tiered, run `chronik tier give-up TOPIC`. `chronik tier verify --deep` checks \
-                 all objects.",
+                 all objects. If a mirror copies the topic, `chronik mirror resync` gets the \
+                 records from its source instead.",
             ),
             Self::Gap => (
                 "gap",

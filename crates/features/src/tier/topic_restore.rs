@@ -304,10 +304,13 @@ fn check_replaceable(
         return Err(ApiError::new(ErrorCode::TopicAlreadyExists, message));
     }
 
-    if !settings_of(tier, image, topic).uploads {
+    let settings = settings_of(tier, image, topic);
+    if !settings.uploads {
+        let is_paused = settings.kind != TierKind::Off;
+        let resume = if is_paused { " -c remote.log.copy.disable=false" } else { "" };
         let message = format!(
             "The newer records of {name} pass through the object store, but that topic has no backup. First run \
-             `chronik topic alter {name} -c remote.storage.enable=true`."
+             `chronik topic alter {name} -c remote.storage.enable=true{resume}`."
         );
         return Err(ApiError::new(ErrorCode::PolicyViolation, message));
     }

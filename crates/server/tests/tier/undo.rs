@@ -208,6 +208,21 @@ fn trimmed_records_of_a_compacted_newer_topic_stay_deleted() {
 }
 
 #[test]
+fn the_remedy_for_a_newer_topic_resumes_its_uploads() {
+    let store = Store::new("paused-newer");
+    let site = add_orders(store.start("paused-newer", &[BACKUP]));
+    site.run(
+        "topic delete orders --yes && chronik topic create orders -c remote.log.copy.disable=true",
+    );
+
+    let refusal = site.expect("topic restore orders --keep-newer --yes", 1, "First run `chronik ");
+    let remedy = refusal.split('`').nth(1).unwrap();
+    site.run(remedy.strip_prefix("chronik ").unwrap());
+
+    site.run("topic restore orders --keep-newer --yes");
+}
+
+#[test]
 fn newer_records_return_also_if_only_the_store_has_them() {
     let store = Store::new("tiered-newer");
     let site = add_orders(store.start("tiered-newer", &[BACKUP]));
@@ -252,11 +267,13 @@ fn the_records_of_a_trim_return_under_another_name() {
 fn a_deletion_with_a_failed_store_names_the_offsets_that_cannot_return() {
     let store = Store::new("failed");
     let site = add_orders(store.start_with_short_timers("failed", &LATE_UPLOADS));
-    site.run("tier sync && chronik produce orders < <(seq 6 8)");
+    site.run("tier sync");
 
     let away = store.0.0.with_extension("away");
     fs::rename(&store.0.0, &away).unwrap();
     fs::write(&store.0.0, "not a directory").unwrap();
+    // A slow sync repeats its request, which would upload the next record at once. So the store fails first.
+    site.run("produce orders < <(seq 6 8)");
     site.expect("topic delete orders --yes --timeout 60s", 0, "orders-0");
     fs::remove_file(&store.0.0).unwrap();
     fs::rename(&away, &store.0.0).unwrap();
