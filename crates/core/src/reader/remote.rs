@@ -4,11 +4,12 @@ use std::any::Any;
 use std::ops::Range;
 use std::sync::{Arc, Weak};
 
-use chronik_log::{FetchedBatches, Log, ReadLimit, TimestampAndOffset};
+use chronik_log::{FetchedBatches, Log, ReadError, ReadLimit, TimestampAndOffset, Visibility};
 use chronik_types::{ErrorCode, LeaderEpoch, Offset, Timestamp};
 use futures_util::future::BoxFuture;
 use parking_lot::Mutex;
 
+use crate::error::read_error_code;
 use crate::partition::Partition;
 use crate::partition::latch::Latch;
 use crate::reader::isolation::IsolationLevel;
@@ -128,6 +129,24 @@ pub fn locate(
         _ if from < start => Ok(Err(start)),
         Some((offsets, older)) if from < offsets.end => Ok(Ok(older)),
         _ => Err(ErrorCode::NotLeaderOrFollower),
+    }
+}
+
+/// Reads for a task of this node, from the log or from the older records. It waits for their store.
+pub async fn read_and_wait(
+    core: &Core,
+    partition: &Partition,
+    visibility: Visibility,
+    from: Offset,
+    limit: ReadLimit,
+) -> Result<FetchedBatches, ErrorCode> {
+    match core.reader.read(&partition.log, visibility, from, limit).await {
+        Ok((fetched, _)) => Ok(fetched),
+        Err(ReadError::OutOfRange { start, .. }) if from < start => {
+            let older = locate(partition, from)?.map_err(|_| ErrorCode::OffsetOutOfRange)?;
+            Ok(wait_for(|| older.read(from, limit)).await?)
+        }
+        Err(error) => Err(read_error_code(core, partition.tp, &error)),
     }
 }
 

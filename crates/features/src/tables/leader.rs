@@ -4,11 +4,11 @@ use std::ops::Range;
 
 use bytes::Bytes;
 use chronik_core::Core;
-use chronik_core::error::read_error_code;
 use chronik_core::partition::Partition;
+use chronik_core::reader::epoch::end_of_older_epoch;
 use chronik_core::reader::isolation::IsolationLevel::ReadCommitted;
 use chronik_core::reader::remote;
-use chronik_log::{FetchedBatches, ReadError, ReadLimit, Visibility};
+use chronik_log::{ReadLimit, Visibility};
 use chronik_metadata::MetadataImage;
 use chronik_metadata::record::TablePosition;
 use chronik_protocol::batch;
@@ -152,7 +152,7 @@ async fn log_state(
         && epoch < log.epoch_at(log.start())
     {
         let offsets = partition.log_start().0..position.offset;
-        epoch_end = end_of_older_epoch(core, partition, epoch, offsets).await?;
+        (_, epoch_end) = end_of_older_epoch(core, partition, epoch, offsets).await?;
     }
 
     Ok(LogState {
@@ -175,7 +175,8 @@ async fn read_committed(
 ) -> Result<CommittedBatches, ErrorCode> {
     let Range { start: from, end } = offsets;
     let limit = ReadLimit { max_bytes: *bytes_left, end, at_least_one: true };
-    let mut fetched = fetch(core, partition, from, limit).await?;
+    let mut fetched =
+        remote::read_and_wait(core, partition, Visibility::Stable, from, limit).await?;
     if mutations::add_aborted_rows() {
         fetched.aborted.clear();
     }
@@ -234,48 +235,5 @@ fn read_up_to(
         stable_end: 0,
         bytes: 0,
         waiting_bytes: 0,
-    }
-}
-
-/// The first of these offsets that has a later epoch, or their end.
-async fn end_of_older_epoch(
-    core: &Core,
-    partition: &Partition,
-    epoch: LeaderEpoch,
-    mut offsets: Range<i64>,
-) -> Result<Offset, ErrorCode> {
-    // The binary search begins at the last offset. Without a divergence, that one read decides.
-    let mut probe = offsets.end - 1;
-    while !offsets.is_empty() {
-        let limit = ReadLimit { max_bytes: 1, end: partition.log.start(), at_least_one: true };
-        let bytes = fetch(core, partition, Offset(probe), limit).await?.chunks.concat();
-        let mut headers = batch::batches(&bytes).map_while(Result::ok).map(|(header, _)| header);
-        let header = headers.find(|header| header.next_offset().0 > probe);
-
-        if header.ok_or(ErrorCode::OffsetNotAvailable)?.leader_epoch > epoch {
-            offsets.end = probe;
-        } else {
-            offsets.start = probe + 1;
-        }
-        probe = offsets.start + (offsets.end - offsets.start) / 2;
-    }
-    Ok(Offset(offsets.end))
-}
-
-/// Reads from the log or the tier.
-async fn fetch(
-    core: &Core,
-    partition: &Partition,
-    from: Offset,
-    limit: ReadLimit,
-) -> Result<FetchedBatches, ErrorCode> {
-    match core.reader.read(&partition.log, Visibility::Stable, from, limit).await {
-        Ok((fetched, _)) => Ok(fetched),
-        Err(ReadError::OutOfRange { start, .. }) if from < start => {
-            let older =
-                remote::locate(partition, from)?.map_err(|_| ErrorCode::OffsetOutOfRange)?;
-            Ok(remote::wait_for(|| older.read(from, limit)).await?)
-        }
-        Err(error) => Err(read_error_code(core, partition.tp, &error)),
     }
 }
