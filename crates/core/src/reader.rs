@@ -6,6 +6,7 @@
 //! below the local start ─► remote ─► older records of a feature
 //! ```
 
+pub mod epoch;
 pub mod isolation;
 mod memory;
 pub mod remote;
