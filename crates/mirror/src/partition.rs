@@ -64,10 +64,10 @@ pub enum Step {
     Wait,
 }
 
-/// The response of the source to OffsetForLeaderEpoch.
+/// The end of a leader epoch in a log: the response of the source to OffsetForLeaderEpoch, or the end of the copy.
 #[derive(Clone, Copy, Debug)]
 pub struct EpochEnd {
-    /// The highest epoch of the source that is not above the requested one; negative if it knows none.
+    /// In a response, the highest epoch of the source that is not above the requested one; negative if it knows none.
     pub epoch: LeaderEpoch,
     /// The offset after the last record of that epoch.
     pub end: Offset,
@@ -76,6 +76,12 @@ pub struct EpochEnd {
 impl EpochEnd {
     /// Stands for the response if the source was not asked.
     pub const UNKNOWN: Self = Self { epoch: LeaderEpoch::NONE, end: Offset::UNKNOWN };
+
+    /// The end of a log with this last batch.
+    #[must_use]
+    pub fn of(last: &BatchHeader) -> Self {
+        Self { epoch: last.leader_epoch, end: last.next_offset() }
+    }
 
     fn is_known(self) -> bool {
         self.epoch >= LeaderEpoch::ZERO
@@ -217,14 +223,9 @@ impl PartitionCopy {
         }
     }
 
-    /// Handles the response to [`Step::Validate`]. `last` is the last local batch that is not a placeholder, and
+    /// Handles the response to [`Step::Validate`]. `last` is the end of the last local batch that is not a placeholder, and
     /// `epoch_end` the end of its epoch in the source.
-    pub fn on_validated(
-        &mut self,
-        now: Monotonic,
-        last: Option<&BatchHeader>,
-        epoch_end: EpochEnd,
-    ) {
+    pub fn on_validated(&mut self, now: Monotonic, last: Option<EpochEnd>, epoch_end: EpochEnd) {
         self.epoch_end = if epoch_end.is_known() { epoch_end.end } else { Offset::UNKNOWN };
 
         if let Some(last) = last
@@ -235,8 +236,8 @@ impl PartitionCopy {
             let text = format!(
                 "The source has lost or replaced records: it no longer has offset {} of \
                  leader epoch {}.",
-                last.last_offset(),
-                last.leader_epoch
+                last.end.0 - 1,
+                last.epoch
             );
             self.stop(now, CauseKind::Diverged.because(text));
         } else {
@@ -244,15 +245,15 @@ impl PartitionCopy {
         }
     }
 
-    /// Whether the epochs of the source show that its log does not contain the copied batch `last`.
-    fn source_has_lost(&self, last: &BatchHeader, epoch_end: EpochEnd) -> bool {
+    /// Whether the epochs of the source show that its log does not contain the copied batch that ends at `last`.
+    fn source_has_lost(&self, last: EpochEnd, epoch_end: EpochEnd) -> bool {
         if epoch_end.is_known() {
-            return epoch_end.epoch < last.leader_epoch || epoch_end.end < last.next_offset();
+            return epoch_end.epoch < last.epoch || epoch_end.end < last.end;
         }
 
         // Logs of old formats have no epochs, so an unknown epoch proves no loss. A current epoch below that of
         // the batch does. Old brokers do not report their current epoch either.
-        (LeaderEpoch::ZERO..last.leader_epoch).contains(&self.source_epoch)
+        (LeaderEpoch::ZERO..last.epoch).contains(&self.source_epoch)
     }
 
     /// Handles OFFSET_OUT_OF_RANGE.

@@ -44,7 +44,7 @@ fn validated(epoch_end: (i32, i64)) -> PartitionCopy {
     copy.follow(EPOCH);
     let last = BatchHeader::of(&batch(9, 3)).unwrap();
     let epoch_end = EpochEnd { epoch: LeaderEpoch(epoch_end.0), end: Offset(epoch_end.1) };
-    copy.on_validated(at(0), Some(&last), epoch_end);
+    copy.on_validated(at(0), Some(EpochEnd::of(&last)), epoch_end);
     copy
 }
 

@@ -3,6 +3,7 @@
 mod applications;
 mod bad_input;
 mod cutover;
+mod diverged;
 mod document;
 mod hosted;
 mod stepwise;

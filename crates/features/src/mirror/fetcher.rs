@@ -29,7 +29,7 @@ use tokio::sync::{Notify, watch};
 
 use super::Context;
 use super::fetch_session::{FetchSession, Position, Positions, SourcePartition};
-use super::led_copy::{LedCopy, last_batch, local_error};
+use super::led_copy::{LedCopy, local_error};
 use super::source::{FETCH_BY_NAME, cause, rejected};
 
 /// The time for which the source waits for records.
@@ -235,9 +235,8 @@ impl Fetcher {
         let mut asked = BTreeMap::new();
         let mut topics: BTreeMap<&str, Vec<_>> = BTreeMap::new();
         for assigned in unchecked {
-            let log = &assigned.copy.partition.log;
             let last = if connection.supports::<OffsetForLeaderEpochRequest<'_>>() {
-                last_batch(&self.ctx.core, log, log.end()).await
+                assigned.copy.copied_end(&self.ctx.core).await
             } else {
                 // Without this API, only a shorter log or an overlapping batch shows a loss.
                 Ok(None)
@@ -251,7 +250,7 @@ impl Fetcher {
                 }
                 Ok(Some(last)) => {
                     let (topic, partition) = assigned.key();
-                    let leader_epoch = last.leader_epoch.0;
+                    let leader_epoch = last.epoch.0;
                     let request = OffsetForLeaderPartition {
                         partition,
                         current_leader_epoch: assigned.epoch.0,
@@ -285,7 +284,7 @@ impl Fetcher {
                 match Rejection::check(answer.error_code, None) {
                     Ok(()) => {
                         assigned.update(self.now(), Step::Validate, |state| {
-                            state.on_validated(self.now(), Some(last), epoch_end)
+                            state.on_validated(self.now(), Some(*last), epoch_end)
                         });
                     }
                     Err(rejection) => {

@@ -1,13 +1,15 @@
 //! Copy of a partition that this broker leads: the local side of its state machine.
 
+use std::ops::Range;
 use std::sync::Arc;
 use std::time::Duration;
 
 use chronik_core::Core;
 use chronik_core::partition::Partition;
-use chronik_log::{Log, ReadLimit, Visibility};
+use chronik_core::reader::remote;
+use chronik_log::{ReadLimit, Visibility};
 use chronik_metadata::TopicMirror;
-use chronik_mirror::{Cause, CauseKind, LocalLog, PartitionCopy, is_gap_marker};
+use chronik_mirror::{Cause, CauseKind, EpochEnd, LocalLog, PartitionCopy, is_gap_marker};
 use chronik_protocol::batch::BatchHeader;
 use chronik_types::{LeaderEpoch, Monotonic, Offset, Timestamp, TopicPartition, Uuid};
 use parking_lot::Mutex;
@@ -23,6 +25,9 @@ pub(crate) struct LedCopy {
     pub state: Mutex<PartitionCopy>,
     /// An epoch of the source above which the controller must raise the local one.
     pub raise_above: Mutex<Option<LeaderEpoch>>,
+    /// The batch that was last read from the object store, so that repeated attempts of a promotion get through all
+    /// partitions.
+    downloaded: Mutex<Option<BatchHeader>>,
 }
 
 impl LedCopy {
@@ -42,7 +47,13 @@ impl LedCopy {
         }
 
         let source_id = mirror.record.source_topic_id.into();
-        Self { partition, source_id, state: Mutex::new(state), raise_above: Mutex::default() }
+        Self {
+            partition,
+            source_id,
+            state: Mutex::new(state),
+            raise_above: Mutex::default(),
+            downloaded: Mutex::default(),
+        }
     }
 
     pub fn tp(&self) -> TopicPartition {
@@ -82,53 +93,81 @@ impl LedCopy {
     pub fn stop(&self, now: Monotonic, cause: Cause) {
         self.state.lock().stop(now, cause);
     }
+
+    /// The epoch and the end of the last batch that has come from the source. It needs no object store, so that the copy
+    /// continues during an outage of the store.
+    pub async fn copied_end(&self, core: &Core) -> Result<Option<EpochEnd>, Cause> {
+        let log = &self.partition.log;
+        if let Some(last) = self.last_batch(core, log.start()..log.end()).await? {
+            return Ok(Some(EpochEnd::of(&last)));
+        }
+
+        // Local retention can have emptied the disk. If the tier ends with a placeholder, the source has deleted its
+        // offsets, and so reports no earlier end for any epoch.
+        let Some(older) = self.partition.older() else { return Ok(None) };
+        let offsets = older.offsets().filter(|offsets| !offsets.is_empty());
+        Ok(older
+            .last_epoch()
+            .zip(offsets)
+            .map(|(epoch, offsets)| EpochEnd { epoch, end: offsets.end }))
+    }
+
+    /// The last batch at these offsets that has come from the source. Below the local start, it waits for the object
+    /// store.
+    pub async fn last_batch(
+        &self,
+        core: &Core,
+        offsets: Range<Offset>,
+    ) -> Result<Option<BatchHeader>, Cause> {
+        let start = offsets.start.0;
+        let mut end = offsets.end.0;
+        for _ in 0..PLACEHOLDERS_MAX {
+            if end <= start {
+                break;
+            }
+            let last = self.batch_at(core, Offset(end - 1)..Offset(end)).await?;
+            if !last.is_placeholder() && !is_gap_marker(&last) {
+                return Ok(Some(last));
+            }
+
+            // A read returns a placeholder from the requested offset on, so its first offset needs a search.
+            let mut low = start;
+            end -= 1;
+            while low < end {
+                let middle = low.midpoint(end);
+                let batch = self.batch_at(core, Offset(middle)..last.next_offset()).await?;
+                if batch.next_offset() == last.next_offset() {
+                    end = middle;
+                } else {
+                    low = middle + 1;
+                }
+            }
+        }
+        Ok(None)
+    }
+
+    /// The header of the first batch at these offsets, which end with a batch.
+    async fn batch_at(&self, core: &Core, offsets: Range<Offset>) -> Result<BatchHeader, Cause> {
+        let from = offsets.start;
+        let downloaded = *self.downloaded.lock();
+        if let Some(header) = downloaded.filter(|header| header.last_offset() == from) {
+            return Ok(header);
+        }
+
+        let limit = ReadLimit { max_bytes: 1, end: offsets.end, at_least_one: true };
+        let read = remote::read_and_wait(core, &self.partition, Visibility::Appended, from, limit);
+        let fetched = read.await.map_err(|code| local_error(code.name()))?;
+        let bytes = fetched.chunks.first().map_or(&[][..], |chunk| chunk);
+        let header = BatchHeader::parse(bytes).map_err(local_error)?;
+
+        if from < self.partition.log.start() {
+            *self.downloaded.lock() = Some(header);
+        }
+        Ok(header)
+    }
 }
 
 /// The cause for an error of the local log.
 pub(super) fn local_error(error: impl std::fmt::Display) -> Cause {
     CauseKind::LocalPartition.because(format!("The local log cannot be used: {error}."))
-}
-
-/// The last batch below `end` that has come from the source, if the log has one.
-pub(super) async fn last_batch(
-    core: &Core,
-    log: &Arc<Log>,
-    end: Offset,
-) -> Result<Option<BatchHeader>, Cause> {
-    let batch_at = async |offset: i64| {
-        let limit = ReadLimit { max_bytes: 1, end: log.end(), at_least_one: true };
-        let (fetched, _) = core
-            .reader
-            .read(log, Visibility::Appended, Offset(offset), limit)
-            .await
-            .map_err(local_error)?;
-        BatchHeader::parse(fetched.chunks.first().map_or(&[][..], |chunk| chunk))
-            .map_err(local_error)
-    };
-
-    let start = log.start().0;
-    let mut end = end.0;
-    for _ in 0..PLACEHOLDERS_MAX {
-        if end <= start {
-            break;
-        }
-        let last = batch_at(end - 1).await?;
-        if !last.is_placeholder() && !is_gap_marker(&last) {
-            return Ok(Some(last));
-        }
-
-        // A read returns a placeholder from the requested offset on, so its first offset needs a search.
-        let mut low = start;
-        end -= 1;
-        while low < end {
-            let middle = low.midpoint(end);
-            let is_same_batch = batch_at(middle).await?.next_offset() == last.next_offset();
-            if is_same_batch {
-                end = middle;
-            } else {
-                low = middle + 1;
-            }
-        }
-    }
-    Ok(None)
 }

@@ -452,6 +452,7 @@ async fn fetch_crcs(
         let reply = leader.call_up_to(FETCH_BY_NAME, &request, wait).await?;
         let response = reply.decode()?;
 
+        let earlier_results = results.len();
         for topic in &response.responses {
             for data in &topic.partitions {
                 let records =
@@ -464,13 +465,16 @@ async fn fetch_crcs(
             }
         }
 
-        // The first partition gets a result even without a batch, so that the loop ends.
+        // A response ends with any batch, while others are still downloaded. Only without progress, the first partition
+        // is given up, so that the loop ends.
         let unread = if response.throttle_time_ms > 0 {
             Err(ErrorCode::ThrottlingQuotaExceeded.into())
         } else {
             Ok(None)
         };
-        results.entry(first).or_insert(unread);
+        if results.len() == earlier_results {
+            results.insert(first, unread);
+        }
         remaining.retain(|(name, _)| !results.contains_key(name));
     }
     Ok(results.into_iter().collect())

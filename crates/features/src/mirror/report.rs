@@ -18,7 +18,7 @@ use prost::Message as _;
 
 use super::detached;
 use super::groups::not_stored;
-use super::led_copy::{LedCopy, last_batch};
+use super::led_copy::LedCopy;
 use super::moving_groups::{self, MovingGroups};
 use super::source::Source;
 use super::state::{RunningMirror, Task};
@@ -27,6 +27,8 @@ use crate::mirror::Mirrors;
 const TIMEOUT: Duration = Duration::from_secs(3);
 /// The same if the broker reads from the source or from its logs.
 const READ_TIMEOUT: Duration = Duration::from_secs(30);
+/// The time for the last batches that only the object store has.
+const STORE_TIMEOUT: Duration = Duration::from_secs(10);
 /// Limit of the causes in a report and in a response.
 const CAUSES_MAX: usize = 1_000;
 
@@ -185,12 +187,10 @@ async fn own_report(mirrors: &Mirrors, request: &ReportRequest) -> MirrorReport 
     }
 
     let now = mirrors.core.now();
-    let mut partitions = Vec::new();
-    for copy in state.copies().into_iter().filter(|copy| !copy.partition.has_ended()) {
-        if let Some(status) = partition_status(mirrors, &state, &copy, request, now).await {
-            partitions.push(status);
-        }
-    }
+    let copies = state.copies();
+    let led = copies.iter().filter(|copy| !copy.partition.has_ended());
+    let statuses = join_all(led.map(|copy| partition_status(mirrors, &state, copy, request, now)));
+    let partitions: Vec<_> = statuses.await.into_iter().flatten().collect();
 
     let current = state.causes(&image, now).into_iter().chain(failure);
     let (notices, causes) = current.partition(|cause| cause.kind.is_notice());
@@ -220,7 +220,10 @@ async fn partition_status(
 ) -> Option<PartitionStatus> {
     let local = copy.observe(now);
     let last = match request.with_last_batches {
-        true => last_batch(&mirrors.core, &copy.partition.log, local.end).await.ok()?,
+        true => {
+            let read = copy.last_batch(&mirrors.core, local.start..local.end);
+            tokio::time::timeout(STORE_TIMEOUT, read).await.ok()?.ok()?
+        }
         false => None,
     };
     // Either cluster can have erased the trimmed records of a batch across the start, so its CRC proves nothing.

@@ -108,7 +108,7 @@ impl Model {
                 let end = self.history.partition_point(|epoch| *epoch <= asked);
                 let epoch = end.checked_sub(1).map_or(asked, |last| self.history[last]);
                 let epoch_end = EpochEnd { epoch: LeaderEpoch(epoch), end: Offset(end as i64) };
-                self.copy.on_validated(now, last, epoch_end);
+                self.copy.on_validated(now, last.map(EpochEnd::of), epoch_end);
             }
             Step::FindStart => {
                 self.copy.on_start(now, &self.local, Vec::new(), Offset(self.source_start))
