@@ -261,7 +261,7 @@ impl Log {
     /// [`Log::read_visible`] with [`Visibility::Appended`].
     ///
     /// # Errors
-    /// See there.
+    /// The same as those of [`Log::read_visible`].
     pub fn read(self: &Arc<Self>, from: Offset, limit: ReadLimit) -> Result<LogRead, ReadError> {
         self.read_visible(Visibility::Appended, from, limit)
     }

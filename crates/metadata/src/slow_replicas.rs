@@ -18,7 +18,7 @@ impl SlowReplicas {
     /// The in-sync replicas that remain when a slow one is excluded, whatever `min.insync.replicas` is.
     pub const COPIES_MIN: usize = 2;
 
-    /// See the type.
+    /// The effects of the excluded brokers on a partition.
     #[must_use]
     pub fn of(image: &MetadataImage, partition: &Partition) -> Self {
         let mut effects = Self { min_isr: 1, awaited: None };

@@ -69,7 +69,8 @@ pub(crate) fn unfinished(versions: &Versions) -> Option<(String, &'static str)> 
         let finding = format!("{finding}; nodes with an older version: {}", ids(&outdated));
         return Some((finding, "Restart them with the new version, one at a time."));
     }
-    let help = "`chronik cluster finish-upgrade` raises the features, and ends the way back.";
+    let help =
+        "`chronik cluster finish-upgrade` raises the features. After that, you cannot downgrade.";
     (!versions.finished).then(|| (finding.to_owned(), help))
 }
 

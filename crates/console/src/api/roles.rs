@@ -110,7 +110,7 @@ async fn update(
     Path(role): Path<String>,
     Change(intent, members): Change<MemberChanges>,
 ) -> Result<Json<Done>> {
-    let danger = "a member could keep its rights";
+    let danger = "a member could keep its permissions";
     intent.refuse_unknown(&MEMBER_WORDS, danger)?;
     intent.refuse_unknown(&["delete", "remove", "removed"], danger)?;
 

@@ -83,7 +83,7 @@ async fn delete(
     let client = view.client().await?;
     let mechanisms = users::mechanisms(client, &user).await?;
     if intent.is_dry_run {
-        let effect = format!("Would delete user {user}. Its rights and quotas stay.");
+        let effect = format!("Would delete user {user}. Its permissions and quotas stay.");
         return Ok(Json(intent.planned(effect)));
     }
 
