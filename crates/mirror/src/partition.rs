@@ -1,7 +1,9 @@
 //! Copy of one partition by its leader: the next request to the source, and the effect of each response.
 //!
 //! ```text
-//! new leader epoch of the source, or an error ─► Validate ─► Fetch ◄──► FindStart (offset out of range)
+//! new connection or source epoch, or an error ─► Validate ─► Fetch ◄──► FindStart (offset out of range)
+//!                                                           ▲
+//!                                                           └────► ReadLast (once, before the first new batch)
 //! ```
 //!
 //! **Invariants**
@@ -20,6 +22,7 @@ use crate::batches::{Appends, Limits, check_epoch, corrupt, next_batch};
 use crate::cause::{Cause, CauseKind};
 use crate::gap::{self, OpenTransaction};
 use crate::lag::Watermarks;
+use crate::last_record::LastRecord;
 use crate::mutations;
 
 /// The pause after an error that an election ends.
@@ -58,6 +61,8 @@ pub enum Step {
     Validate,
     /// ListOffsets, for the log start offset.
     FindStart,
+    /// No request: the last record of the local log is read, for its comparison with the source.
+    ReadLast,
     /// Fetch from this offset.
     Fetch(Offset),
     /// No request, because the copy has stopped or waits for its next attempt.
@@ -118,6 +123,19 @@ enum Phase {
     Fetch,
 }
 
+/// The comparison of the last copied record with the source, which follows each comparison of the epochs.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+enum Comparison {
+    /// It waits for new records, so that idle partitions download nothing from an object store. Until then, a promotion
+    /// compares the last batch. A compacted topic does not wait, because a promotion cannot compare its batches.
+    Deferred,
+    /// The local record must be read.
+    ReadLocal,
+    /// The record of the source must be fetched.
+    FetchSource(LastRecord),
+    Done,
+}
+
 /// The offsets in the last fetch response.
 #[derive(Clone, Copy, Debug)]
 struct SourceOffsets {
@@ -139,6 +157,7 @@ struct Behind {
 pub struct PartitionCopy {
     source_epoch: LeaderEpoch,
     phase: Phase,
+    comparison: Comparison,
     /// The log start offset of the source.
     source_start: Offset,
     source: Option<SourceOffsets>,
@@ -167,6 +186,7 @@ impl PartitionCopy {
         Self {
             source_epoch: LeaderEpoch::NONE,
             phase: Phase::Validate,
+            comparison: Comparison::Deferred,
             source_start: Offset::ZERO,
             source: None,
             watermarks: Watermarks::default(),
@@ -195,6 +215,11 @@ impl PartitionCopy {
         }
     }
 
+    /// Handles a new connection to the source, which can have been reset without an error, as during a pause.
+    pub fn on_connected(&mut self) {
+        self.phase = Phase::Validate;
+    }
+
     /// The leader epoch for requests to the source.
     #[must_use]
     pub fn source_epoch(&self) -> LeaderEpoch {
@@ -210,8 +235,20 @@ impl PartitionCopy {
         match self.phase {
             Phase::Validate => Step::Validate,
             Phase::FindStart => Step::FindStart,
-            Phase::Fetch => Step::Fetch(local_end.max(self.source_start)),
+            Phase::Fetch => match self.comparison {
+                Comparison::ReadLocal => Step::ReadLast,
+                Comparison::FetchSource(last) => Step::Fetch(last.offset),
+                Comparison::Deferred | Comparison::Done => {
+                    Step::Fetch(local_end.max(self.source_start))
+                }
+            },
         }
+    }
+
+    /// Whether the batches of the next response can be appended. If not, a small response is enough.
+    #[must_use]
+    pub fn accepts_batches(&self) -> bool {
+        self.comparison == Comparison::Done
     }
 
     /// Stops the copy: for good if the cause is final, and otherwise for a moment.
@@ -242,6 +279,7 @@ impl PartitionCopy {
             self.stop(now, CauseKind::Diverged.because(text));
         } else {
             self.phase = Phase::Fetch;
+            self.comparison = Comparison::Deferred;
         }
     }
 
@@ -256,9 +294,26 @@ impl PartitionCopy {
         (LeaderEpoch::ZERO..last.epoch).contains(&self.source_epoch)
     }
 
+    /// Handles the result of [`Step::ReadLast`], which is `None` if the local log has no record to compare.
+    pub fn on_last_record(&mut self, now: Monotonic, read: Result<Option<LastRecord>, Cause>) {
+        match read {
+            Ok(Some(last)) => self.comparison = Comparison::FetchSource(last),
+            Ok(None) => self.comparison = Comparison::Done,
+            // Only the read is repeated, because a response of the source would clear the cause before it is reported.
+            Err(cause) => {
+                self.retry_at = now.after(RETRY);
+                self.cause = Some(cause);
+            }
+        }
+    }
+
     /// Handles OFFSET_OUT_OF_RANGE.
     pub fn on_out_of_range(&mut self) {
-        self.phase = Phase::FindStart;
+        match self.comparison {
+            // The same leader has just accepted the end of the copy, so it has deleted the record.
+            Comparison::FetchSource(_) => self.comparison = Comparison::Done,
+            _ => self.phase = Phase::FindStart,
+        }
     }
 
     /// Handles the response to [`Step::FindStart`]. `open` are the transactions of the local log, the oldest first.
@@ -340,7 +395,13 @@ impl PartitionCopy {
         }
 
         let mut appends = Appends::after(local.end, local.last_epoch);
-        let result = self.collect(at, local, limits, fetched, &mut appends);
+        self.begin_comparison(local, fetched);
+        let is_comparing = !matches!(self.comparison, Comparison::Deferred | Comparison::Done);
+        let result = if is_comparing {
+            self.compare(limits, fetched)
+        } else {
+            self.collect(at, local, limits, fetched, &mut appends)
+        };
         if result.as_ref().is_err_and(|cause| cause.kind == CauseKind::Diverged) {
             appends = Appends::after(local.end, local.last_epoch);
         }
@@ -369,9 +430,45 @@ impl PartitionCopy {
             return Action { appends: Vec::new(), raise_above: Some(epoch) };
         }
 
-        // A higher start is applied only through `on_start`, which notes the open transactions.
-        self.source_start = self.source_start.max(fetched.start.min(local.end));
+        // The log start of a source with other records must not delete the copy.
+        if !is_comparing {
+            // A higher start is applied only through `on_start`, which notes the open transactions.
+            self.source_start = self.source_start.max(fetched.start.min(local.end));
+        }
         Action { appends: appends.finish(), raise_above: None }
+    }
+
+    /// Begins a deferred comparison if it is due.
+    fn begin_comparison(&mut self, local: &LocalLog, fetched: &Fetched<'_>) {
+        if self.comparison != Comparison::Deferred {
+            return;
+        }
+
+        let has_new_records = !fetched.records.is_empty() || fetched.high_watermark > local.end;
+        let is_compacted = local.delete_retention.is_some();
+        if local.start >= local.end || mutations::skip_last_record_comparison() {
+            self.comparison = Comparison::Done;
+        } else if has_new_records || is_compacted {
+            self.comparison = Comparison::ReadLocal;
+        }
+    }
+
+    /// Compares the last copied record with the first batch of a response. The further batches are fetched again.
+    fn compare(&mut self, limits: &Limits, fetched: &Fetched<'_>) -> Result<(), Cause> {
+        let Comparison::FetchSource(last) = self.comparison else { return Ok(()) };
+        let Some((_, batch)) = next_batch(fetched.records, last.offset, limits)? else {
+            return Ok(());
+        };
+
+        if last.is_replaced_in(batch) {
+            let text = format!(
+                "The source has replaced records: it has another record at offset {}.",
+                last.offset
+            );
+            return Err(CauseKind::Diverged.because(text));
+        }
+        self.comparison = Comparison::Done;
+        Ok(())
     }
 
     /// Adds the batches before the first one that cannot be copied.

@@ -31,7 +31,7 @@ impl PartitionEnds {
     #[must_use]
     pub fn obstacle(self) -> Option<Cause> {
         let Some(CopyEnds { high_watermark, log_end }) = self.copy else {
-            let text = "The local leader has not begun to copy the partition.";
+            let text = "The local leader has not reported the offsets of the partition.";
             return Some(CauseKind::NotCopied.because(text));
         };
 

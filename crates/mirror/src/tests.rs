@@ -1,5 +1,6 @@
 //! Tests of the copy of a partition and of settings, and of the mutations that they detect.
 
+mod last_record;
 mod model;
 
 use std::time::Duration;
@@ -48,9 +49,16 @@ fn validated(epoch_end: (i32, i64)) -> PartitionCopy {
     copy
 }
 
+/// A copy that has found its epochs in the source, and has no record to compare.
+fn compared() -> PartitionCopy {
+    let mut copy = validated((3, 10));
+    copy.on_last_record(at(0), Ok(None));
+    copy
+}
+
 /// The first offset, last offset and epoch of each appended batch, and the cause.
 fn fetch(seconds: u64, records: &[u8]) -> (Vec<(i64, i64, i32)>, Option<CauseKind>) {
-    let mut copy = validated((3, 10));
+    let mut copy = compared();
     let end = Offset(1 << 33);
     let fetched = Fetched { start: Offset(0), high_watermark: end, last_stable: end, records };
     let bytes = copy.on_fetched(at(seconds), &local(), &LIMITS, &fetched).appends.concat();
@@ -108,7 +116,7 @@ fn response(high_watermark: i64, last_stable: i64, records: &[u8]) -> Fetched<'_
 fn a_last_stable_offset_counts_only_with_the_next_high_watermark() {
     let open = LocalLog { last_stable: Some(Offset(7)), ..local() };
     let halts = |local: LocalLog, responses: &[(i64, i64)]| {
-        let mut copy = validated((3, 10));
+        let mut copy = compared();
         for &(high_watermark, last_stable) in responses {
             copy.on_fetched(at(1), &local, &LIMITS, &response(high_watermark, last_stable, &[]));
             copy.observe(at(1), &local);
@@ -123,7 +131,7 @@ fn a_last_stable_offset_counts_only_with_the_next_high_watermark() {
 #[test]
 fn a_batch_beyond_the_high_watermark_is_damaged_only_if_it_stays_there() {
     let outcome = |offset, high_watermarks: &[i64]| {
-        let mut copy = validated((3, 10));
+        let mut copy = compared();
         let records = batch(offset, 3);
         let mut appends = Vec::new();
         for &end in high_watermarks {
@@ -165,7 +173,7 @@ fn a_start_beyond_the_copy_is_followed_and_ends_the_open_transactions() {
     });
     // The offset and the producer of each marker.
     let markers = |start: i64, end: i64, records: &[u8]| {
-        let mut copy = validated((3, 10));
+        let mut copy = compared();
         copy.on_out_of_range();
         copy.on_start(at(1), &local(), open.to_vec(), Offset(start));
         assert_eq!(copy.step(at(1), Offset(10)), Step::Fetch(Offset(start)));
@@ -194,7 +202,7 @@ fn only_an_offset_that_stays_out_of_range_is_lost() {
         copy.on_start(at(1), &local(), Vec::new(), Offset(0));
         copy.step(at(100), Offset(10))
     };
-    let mut copy = validated((3, 10));
+    let mut copy = compared();
     for _ in 0..30 {
         assert_eq!(refuse(&mut copy), Step::Validate);
         copy.on_unchanged(at(1));
@@ -239,7 +247,8 @@ fn a_setting_of_the_topic_is_copied_although_it_equals_the_default() {
 
 #[test]
 fn every_mutation_is_detected_by_a_test() {
-    let detected_by: [(&str, fn()); 5] = [
+    let detected_by: [(&str, fn()); 6] = [
+        ("skip_last_record_comparison", last_record::another_record_stops_the_copy_for_good),
         ("skip_source_validation", a_changed_history_stops_the_copy_for_good),
         ("fill_gap_of_empty_response", gaps_become_placeholders_and_epochs_ascend),
         ("continue_stale_partition", removed_records_after_a_long_lag_are_stale),

@@ -61,7 +61,7 @@ impl Store {
     }
 
     /// The objects with records, the oldest first.
-    fn objects(&self) -> Vec<PathBuf> {
+    pub fn objects(&self) -> Vec<PathBuf> {
         fn files(path: &Path) -> Vec<PathBuf> {
             let Ok(entries) = fs::read_dir(path) else { return vec![path.to_owned()] };
             entries.flat_map(|entry| files(&entry.unwrap().path())).collect()

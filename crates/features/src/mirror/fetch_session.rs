@@ -14,11 +14,12 @@ pub(super) struct SourcePartition {
     pub index: i32,
 }
 
-/// The offset from which a partition is fetched, and the epoch of its leader in the source.
+/// The offset from which a partition is fetched, the epoch of its leader in the source, and its limit in a response.
 #[derive(PartialEq, Eq)]
 pub(super) struct Position {
     pub offset: Offset,
     pub epoch: LeaderEpoch,
+    pub max_bytes: i32,
 }
 
 pub(super) type Positions = BTreeMap<SourcePartition, Position>;
@@ -38,11 +39,7 @@ pub(super) struct FetchSession {
 
 impl FetchSession {
     /// The request for these positions, without its limits.
-    pub fn request(
-        &mut self,
-        positions: &Positions,
-        partition_max_bytes: i32,
-    ) -> FetchRequest<'static> {
+    pub fn request(&mut self, positions: &Positions) -> FetchRequest<'static> {
         let mut changed: Vec<_> =
             positions.iter().filter(|(key, new)| self.sent.get(*key) != Some(new)).collect();
         if self.epoch == 0 {
@@ -61,7 +58,7 @@ impl FetchSession {
                 partition: partition.index,
                 current_leader_epoch: position.epoch.0,
                 fetch_offset: position.offset.0,
-                partition_max_bytes,
+                partition_max_bytes: position.max_bytes,
                 ..Default::default()
             });
             topics.push(FetchTopic {

@@ -24,6 +24,7 @@ use chronik_protocol::messages::{
     OffsetForLeaderEpochRequest, OffsetForLeaderPartition, OffsetForLeaderTopic,
 };
 use chronik_types::{ErrorCode, HostPort, LeaderEpoch, Monotonic, Offset, Uuid};
+use futures_util::future::join_all;
 use parking_lot::Mutex;
 use tokio::sync::{Notify, watch};
 
@@ -40,6 +41,10 @@ const PAUSE: Duration = Duration::from_millis(100);
 const TIMEOUT: Duration = Duration::from_secs(20);
 const RESPONSE_BYTES_MAX: usize = 4 << 20;
 const RESPONSE_BYTES_MIN: usize = 16 << 10;
+/// The limit of a partition whose batches are not appended, because its last record is not yet compared.
+const COMPARISON_BYTES: usize = 64 << 10;
+/// The number of last records that are read at once.
+const LAST_RECORD_READS_MAX: usize = 64;
 /// A timeout divides the size of responses by this number.
 const SHRINK_FACTOR: usize = 8;
 /// A response that arrives within this time doubles the size of the next ones.
@@ -204,22 +209,27 @@ impl Fetcher {
                 let options = ConnectionOptions { timeout: TIMEOUT, ..options.connection.clone() };
                 let opened = Connection::open(&self.address, &options).await;
                 self.session = FetchSession::default();
+                assignments.iter().for_each(|assigned| assigned.copy.state.lock().on_connected());
+                steps = self.steps(assignments);
                 closed.insert(opened.map_err(|error| Error::of_attempts(vec![error]))?)
             }
         };
 
         let mut unchecked = Vec::new();
         let mut out_of_range = Vec::new();
+        let mut unread = Vec::new();
         for &(assigned, step) in &steps {
             match step {
                 Step::Validate => unchecked.push(assigned),
                 Step::FindStart => out_of_range.push(assigned),
+                Step::ReadLast => unread.push(assigned),
                 Step::Fetch(_) | Step::Wait => {}
             }
         }
-        if !unchecked.is_empty() || !out_of_range.is_empty() {
+        if !unchecked.is_empty() || !out_of_range.is_empty() || !unread.is_empty() {
             self.validate(connection, &unchecked).await?;
             self.find_starts(connection, &out_of_range).await?;
+            self.read_last_records(&unread).await;
             steps = self.steps(assignments);
         }
 
@@ -355,6 +365,20 @@ impl Fetcher {
         Ok(())
     }
 
+    /// Reads the last copied record of each partition, for its comparison with the source.
+    async fn read_last_records(&self, unread: &[&Assigned]) {
+        // Several reads wait for the object store together. Each one holds a batch in memory.
+        for some in unread.chunks(LAST_RECORD_READS_MAX) {
+            let reads = some.iter().map(|assigned| assigned.copy.last_record(&self.ctx.core));
+            let results = join_all(reads).await;
+
+            let now = self.now();
+            for (assigned, read) in some.iter().zip(results) {
+                assigned.update(now, Step::ReadLast, |state| state.on_last_record(now, read));
+            }
+        }
+    }
+
     /// This broker's share of the maximum rate, in bytes per second.
     fn rate(&self) -> Option<f64> {
         let total = self.ctx.definition.max_bytes_per_second;
@@ -463,12 +487,11 @@ impl Fetcher {
             max_bytes = max_bytes.min((rate / RESPONSES_PER_SECOND) as usize + 1);
         }
 
-        let partition_max_bytes = i32::try_from(RESPONSE_BYTES_MAX).unwrap_or(i32::MAX);
         FetchRequest {
             max_wait_ms: i32::try_from(WAIT.as_millis()).unwrap_or(i32::MAX),
             min_bytes: 1,
             max_bytes: i32::try_from(max_bytes).unwrap_or(i32::MAX),
-            ..self.session.request(positions, partition_max_bytes)
+            ..self.session.request(positions)
         }
     }
 
@@ -564,7 +587,10 @@ fn positions_of(fetched: &[(&Assigned, Offset)]) -> Positions {
             topic_id: copy.source_id,
             index: copy.tp().partition,
         };
-        (partition, Position { offset, epoch: assigned.epoch })
+        let accepts_batches = copy.state.lock().accepts_batches();
+        let max_bytes = if accepts_batches { RESPONSE_BYTES_MAX } else { COMPARISON_BYTES };
+        let max_bytes = i32::try_from(max_bytes).unwrap_or(i32::MAX);
+        (partition, Position { offset, epoch: assigned.epoch, max_bytes })
     });
     positions.collect()
 }

@@ -4,18 +4,23 @@ use std::ops::Range;
 use std::sync::Arc;
 use std::time::Duration;
 
+use bytes::Bytes;
 use chronik_core::Core;
 use chronik_core::partition::Partition;
 use chronik_core::reader::remote;
 use chronik_log::{ReadLimit, Visibility};
 use chronik_metadata::TopicMirror;
-use chronik_mirror::{Cause, CauseKind, EpochEnd, LocalLog, PartitionCopy, is_gap_marker};
+use chronik_mirror::{
+    Cause, CauseKind, EpochEnd, LastRecord, LocalLog, PartitionCopy, is_gap_marker,
+};
 use chronik_protocol::batch::BatchHeader;
 use chronik_types::{LeaderEpoch, Monotonic, Offset, Timestamp, TopicPartition, Uuid};
 use parking_lot::Mutex;
 
 /// Limit of the consecutive placeholders that the search for the last batch skips.
 const PLACEHOLDERS_MAX: usize = 64;
+/// The time for which a fetcher waits for the object store. The download continues, and a later attempt finds it.
+const FETCHER_STORE_WAIT: Duration = Duration::from_millis(100);
 
 /// A led partition with the state of its copy. It ends with the role term of the partition.
 pub(crate) struct LedCopy {
@@ -98,7 +103,8 @@ impl LedCopy {
     /// continues during an outage of the store.
     pub async fn copied_end(&self, core: &Core) -> Result<Option<EpochEnd>, Cause> {
         let log = &self.partition.log;
-        if let Some(last) = self.last_batch(core, log.start()..log.end()).await? {
+        let on_disk = log.start()..log.end();
+        if let Some(last) = self.last_batch(core, on_disk, FETCHER_STORE_WAIT).await? {
             return Ok(Some(EpochEnd::of(&last)));
         }
 
@@ -112,12 +118,25 @@ impl LedCopy {
             .map(|(epoch, offsets)| EpochEnd { epoch, end: offsets.end }))
     }
 
-    /// The last batch at these offsets that has come from the source. Below the local start, it waits for the object
-    /// store.
+    /// The last record that has come from the source.
+    pub async fn last_record(&self, core: &Core) -> Result<Option<LastRecord>, Cause> {
+        let LocalLog { start, end, .. } = self.local();
+        let Some(last) = self.last_batch(core, start..end, FETCHER_STORE_WAIT).await? else {
+            return Ok(None);
+        };
+
+        let offsets = last.last_offset()..last.next_offset();
+        let batch = self.read(core, offsets, FETCHER_STORE_WAIT).await?;
+        Ok(LastRecord::of_batch(&batch))
+    }
+
+    /// The last batch at these offsets that has come from the source. Each read below the local start waits for the
+    /// object store for at most `store_wait`.
     pub async fn last_batch(
         &self,
         core: &Core,
         offsets: Range<Offset>,
+        store_wait: Duration,
     ) -> Result<Option<BatchHeader>, Cause> {
         let start = offsets.start.0;
         let mut end = offsets.end.0;
@@ -125,7 +144,7 @@ impl LedCopy {
             if end <= start {
                 break;
             }
-            let last = self.batch_at(core, Offset(end - 1)..Offset(end)).await?;
+            let last = self.batch_at(core, Offset(end - 1)..Offset(end), store_wait).await?;
             if !last.is_placeholder() && !is_gap_marker(&last) {
                 return Ok(Some(last));
             }
@@ -135,7 +154,8 @@ impl LedCopy {
             end -= 1;
             while low < end {
                 let middle = low.midpoint(end);
-                let batch = self.batch_at(core, Offset(middle)..last.next_offset()).await?;
+                let offsets = Offset(middle)..last.next_offset();
+                let batch = self.batch_at(core, offsets, store_wait).await?;
                 if batch.next_offset() == last.next_offset() {
                     end = middle;
                 } else {
@@ -147,24 +167,53 @@ impl LedCopy {
     }
 
     /// The header of the first batch at these offsets, which end with a batch.
-    async fn batch_at(&self, core: &Core, offsets: Range<Offset>) -> Result<BatchHeader, Cause> {
+    async fn batch_at(
+        &self,
+        core: &Core,
+        offsets: Range<Offset>,
+        store_wait: Duration,
+    ) -> Result<BatchHeader, Cause> {
         let from = offsets.start;
         let downloaded = *self.downloaded.lock();
         if let Some(header) = downloaded.filter(|header| header.last_offset() == from) {
             return Ok(header);
         }
 
-        let limit = ReadLimit { max_bytes: 1, end: offsets.end, at_least_one: true };
-        let read = remote::read_and_wait(core, &self.partition, Visibility::Appended, from, limit);
-        let fetched = read.await.map_err(|code| local_error(code.name()))?;
-        let bytes = fetched.chunks.first().map_or(&[][..], |chunk| chunk);
-        let header = BatchHeader::parse(bytes).map_err(local_error)?;
+        let batch = self.read(core, offsets, store_wait).await?;
+        let header = BatchHeader::parse(&batch).map_err(local_error)?;
 
         if from < self.partition.log.start() {
             *self.downloaded.lock() = Some(header);
         }
         Ok(header)
     }
+
+    /// The first batch at these offsets, which end with a batch.
+    async fn read(
+        &self,
+        core: &Core,
+        offsets: Range<Offset>,
+        store_wait: Duration,
+    ) -> Result<Bytes, Cause> {
+        let from = offsets.start;
+        let limit = ReadLimit { max_bytes: 1, end: offsets.end, at_least_one: true };
+        let read = remote::read_and_wait(core, &self.partition, Visibility::Appended, from, limit);
+
+        let fetched = if from >= self.partition.log.start() {
+            read.await.map_err(|code| local_error(code.name()))?
+        } else {
+            let downloaded = tokio::time::timeout(store_wait, read).await;
+            downloaded.ok().and_then(Result::ok).ok_or_else(|| unread_in_store(from))?
+        };
+        Ok(fetched.chunks.into_iter().next().unwrap_or_default())
+    }
+}
+
+/// The cause for a record that the object store has not returned.
+fn unread_in_store(offset: Offset) -> Cause {
+    CauseKind::LocalPartition.because(format!(
+        "The comparison with the source needs the copied record at offset {offset}, which the object store has not returned."
+    ))
 }
 
 /// The cause for an error of the local log.

@@ -27,7 +27,7 @@ use crate::mirror::Mirrors;
 const TIMEOUT: Duration = Duration::from_secs(3);
 /// The same if the broker reads from the source or from its logs.
 const READ_TIMEOUT: Duration = Duration::from_secs(30);
-/// The time for the last batches that only the object store has.
+/// The time for a batch that only the object store has.
 const STORE_TIMEOUT: Duration = Duration::from_secs(10);
 /// Limit of the causes in a report and in a response.
 const CAUSES_MAX: usize = 1_000;
@@ -190,9 +190,16 @@ async fn own_report(mirrors: &Mirrors, request: &ReportRequest) -> MirrorReport 
     let copies = state.copies();
     let led = copies.iter().filter(|copy| !copy.partition.has_ended());
     let statuses = join_all(led.map(|copy| partition_status(mirrors, &state, copy, request, now)));
-    let partitions: Vec<_> = statuses.await.into_iter().flatten().collect();
+    let mut partitions = Vec::new();
+    let mut unread = Vec::new();
+    for status in statuses.await {
+        match status {
+            Ok(status) => partitions.push(status),
+            Err(cause) => unread.push(cause),
+        }
+    }
 
-    let current = state.causes(&image, now).into_iter().chain(failure);
+    let current = state.causes(&image, now).into_iter().chain(failure).chain(unread);
     let (notices, causes) = current.partition(|cause| cause.kind.is_notice());
     let lag = state.totals(now).lag_records;
     let is_known = partitions.iter().all(|status| status.source_end.is_some());
@@ -210,19 +217,20 @@ async fn own_report(mirrors: &Mirrors, request: &ReportRequest) -> MirrorReport 
     }
 }
 
-/// `None` if the requested last batch cannot be read. Without a status, the partition is not promoted.
+/// Fails if the requested last batch cannot be read. Without a status, the partition is not promoted.
 async fn partition_status(
     mirrors: &Mirrors,
     state: &RunningMirror,
     copy: &LedCopy,
     request: &ReportRequest,
     now: Monotonic,
-) -> Option<PartitionStatus> {
+) -> Result<PartitionStatus, Cause> {
     let local = copy.observe(now);
     let last = match request.with_last_batches {
         true => {
-            let read = copy.last_batch(&mirrors.core, local.start..local.end);
-            tokio::time::timeout(STORE_TIMEOUT, read).await.ok()?.ok()?
+            let read = copy.last_batch(&mirrors.core, local.start..local.end, STORE_TIMEOUT);
+            read.await
+                .map_err(|cause| cause.of_partition(&copy.partition.topic, copy.tp().partition))?
         }
         false => None,
     };
@@ -231,7 +239,7 @@ async fn partition_status(
 
     let source_end = state.source_end(copy.tp());
     let lag_time = copy.state.lock().lag_time(now);
-    Some(PartitionStatus {
+    Ok(PartitionStatus {
         topic_id: copy.tp().topic_id.into(),
         partition: copy.tp().partition,
         leader_epoch: local.leader_epoch.0,

@@ -110,6 +110,12 @@ impl Model {
                 let epoch_end = EpochEnd { epoch: LeaderEpoch(epoch), end: Offset(end as i64) };
                 self.copy.on_validated(now, last.map(EpochEnd::of), epoch_end);
             }
+            Step::ReadLast => {
+                let last = self.copied.range(self.local.start.0..).next_back();
+                let last = last.map(|(offset, one)| batch(*offset, one.leader_epoch.0));
+                self.copy
+                    .on_last_record(now, Ok(last.and_then(|last| LastRecord::of_batch(&last))));
+            }
             Step::FindStart => {
                 self.copy.on_start(now, &self.local, Vec::new(), Offset(self.source_start))
             }
@@ -165,7 +171,7 @@ proptest! {
     fn the_copy_equals_the_source_or_has_a_true_cause(events in prop::collection::vec(event(), 0..150)) {
         let mut model = Model::new();
         events.iter().for_each(|event| model.apply(event));
-        for _ in 0..5 {
+        for _ in 0..10 {
             model.apply(&Event::Wait(6));
             model.apply(&Event::Request(usize::MAX, None));
         }

@@ -1,26 +1,36 @@
-//! A source that has lost records, while one of the clusters has the evidence only in its object store.
+//! A source that has lost records, where its leader epochs or the disks of the two clusters do not show that.
+
+use std::fs;
 
 use super::{SMALL, Site, add_source};
 use crate::program::{Cluster, Node, SETTINGS};
 use crate::tier::Store;
 
 /// A paused copy with two records, and a source that was reset to the first one.
-fn lose_second_record(name: &str, store: &Store) -> (Site, Site) {
-    let settings = store.settings();
-    let mut settings = Vec::from_iter(settings.iter().map(String::as_str));
-    settings.push("remote.log.backup.enable=true");
-    let (source, local) = add_source(name, Site::start_with_short_timers(name, &settings));
-    source.run("topic create orders && chronik produce orders kept");
+fn lose_second_record(name: &str, topic_options: &str, settings: &[&str]) -> (Site, Site) {
+    let (source, local) = add_source(name, Site::start_with_short_timers(name, settings));
+    source.run(&format!("topic create orders {topic_options}"));
+    source.run("produce orders kept --key a");
     let source = restart(source, "cp -a data snapshot", &local);
 
-    source.run("produce orders lost");
+    source.run("produce orders lost --key b");
     local.run("mirror create old --from source");
     local.retry_until("consume orders --all", "lost");
-    local.run("topic alter orders -c local.retention.ms=1 --yes");
-    local.retry_until("tier status orders -f json", "\"local_start\": 2");
     local.run("mirror pause old");
 
     (restart(source, "rm -r data && mv snapshot data", &local), local)
+}
+
+/// The same with a copy whose records are only in the object store.
+fn lose_second_record_of_tiered_copy(name: &str, store: &Store) -> (Site, Site) {
+    let settings = store.settings();
+    let mut settings = Vec::from_iter(settings.iter().map(String::as_str));
+    settings.push("remote.log.backup.enable=true");
+    let (source, local) = lose_second_record(name, "", &settings);
+
+    local.run("topic alter orders -c local.retention.ms=1 --yes");
+    local.retry_until("tier status orders -f json", "\"local_start\": 2");
+    (source, local)
 }
 
 /// Runs a command in the directory of the source while it is stopped.
@@ -37,7 +47,7 @@ fn restart(source: Site, command: &str, local: &Site) -> Site {
 #[test]
 fn the_copy_stops_at_the_comparison_of_the_epochs() {
     let store = Store::new("shorter-source");
-    let (_source, local) = lose_second_record("shorter", &store);
+    let (_source, local) = lose_second_record_of_tiered_copy("shorter", &store);
 
     local.run("mirror resume old");
 
@@ -47,13 +57,66 @@ fn the_copy_stops_at_the_comparison_of_the_epochs() {
 #[test]
 fn a_promotion_compares_the_last_batch() {
     let store = Store::new("replaced-source");
-    let (source, local) = lose_second_record("replaced", &store);
+    let (source, local) = lose_second_record_of_tiered_copy("replaced", &store);
     source.run("produce orders other");
 
     local.run("mirror resume old");
 
     local.retry_until("mirror status old", "no lag");
     local.expect("mirror promote old orders --wait 5s --yes", 10, "The last batch differs");
+}
+
+#[test]
+fn the_copy_does_not_continue_a_source_that_has_passed_it_with_other_records() {
+    let store = Store::new("passing-source");
+    let on_disk = lose_second_record("passing", "", &[]);
+    let in_store = lose_second_record_of_tiered_copy("passing-tiered", &store);
+
+    for (source, local) in [on_disk, in_store] {
+        source.run("produce orders other && chronik produce orders later");
+        local.run("mirror resume old");
+
+        local.retry_until("mirror status old", "it has another record at offset 1");
+        assert_eq!(local.run("consume orders --all -q -f '%s,'"), "kept,lost,");
+    }
+}
+
+#[test]
+fn a_compacted_copy_is_compared_without_new_records() {
+    let (source, local) = lose_second_record("compacted", "-c cleanup.policy=compact", &[]);
+    source.run("produce orders other --key b");
+
+    local.run("mirror resume old");
+
+    local.retry_until("mirror status old", "it has another record at offset 1");
+}
+
+#[test]
+fn a_copy_that_cannot_read_its_last_record_names_the_store_and_continues_later() {
+    let store = Store::new("unread-copy");
+    let settings = store.settings();
+    let mut settings = Vec::from_iter(settings.iter().map(String::as_str));
+    settings.push("remote.log.backup.enable=true");
+    let (source, local) = add_source("unread", Site::start_with_short_timers("unread", &settings));
+    source.run("topic create orders && chronik produce orders first");
+    local.run("mirror create old --from source");
+    local.retry_until("consume orders --all", "first");
+    local.run("topic alter orders -c local.retention.ms=1 --yes");
+    local.retry_until("tier status orders -f json", "\"local_start\": 1");
+    local.run("mirror pause old");
+    let object = store.objects().remove(0);
+    let bytes = fs::read(&object).unwrap();
+    fs::remove_file(&object).unwrap();
+
+    local.run("mirror resume old");
+    local.retry_until("mirror status old", "no lag");
+    local.expect("mirror promote old orders --wait 5s --yes", 10, "the object store");
+    local.expect("tier give-up orders --yes", 1, "chronik mirror resync old orders");
+
+    source.run("produce orders second");
+    local.retry_until("mirror status old", "the object store");
+    fs::write(&object, bytes).unwrap();
+    local.retry_until("consume orders --all -q -f '%s,'", "first,second,");
 }
 
 #[test]

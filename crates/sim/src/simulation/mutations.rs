@@ -119,6 +119,7 @@ table! {
     keep_epoch_of_copy: "the leader epoch of a copied partition does not follow that of the source";
     reset_follower_with_later_epoch: "a follower whose last epoch is above the last one of its leader is reset";
     skip_source_validation: "a copy continues after an election in the source without comparing epochs";
+    skip_last_record_comparison: "a copy continues although the source has other records with the same epochs";
     count_producer_ids_from_zero: "all clusters count producer IDs from 0";
     fill_gap_of_empty_response: "an empty response of the source counts as a gap";
     continue_stale_partition: "a copy continues although the source can have removed tombstones or markers";
