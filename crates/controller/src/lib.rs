@@ -113,7 +113,10 @@ pub use internal_topics::{
     audit_log, consumer_offsets, event_log, is_internal, replication_factor_key, schemas,
     share_group_state, transaction_state,
 };
-pub use mirrors::{check_mirror_name, check_mirrors_level, check_moves_level, read_only_message};
+pub use mirrors::{
+    check_may_lose_records, check_mirror_name, check_mirrors_level, check_moves_level,
+    read_only_message,
+};
 pub use mutation_quota::MutatingClient;
 pub use options::Options;
 pub use overridden_settings::{OverriddenSetting, StoredIn, overridden_settings};

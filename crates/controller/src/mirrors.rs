@@ -69,6 +69,19 @@ pub fn read_only_message(mirror: &str, topic: &str, part: &str) -> String {
     )
 }
 
+/// Rejects giving up the lost records of a copy. Its promotion would not notice that the source still has them.
+///
+/// # Errors
+/// The remedy.
+pub fn check_may_lose_records(topic: &Topic) -> Result<(), String> {
+    let Some(mirror) = topic.written_by() else { return Ok(()) };
+    let name = &topic.name;
+    Err(format!(
+        "The mirror {mirror} copies this topic. Run `chronik mirror resync {mirror} {name}` to copy the lost records \
+         again. If the source does not have them, run `chronik mirror failover {mirror} {name}` first, and then give them up."
+    ))
+}
+
 /// Rejects a change of a topic that is not promoted.
 pub(crate) fn check_writable(topic: &Topic, part: &str) -> Result<(), ApiError> {
     let Some(mirror) = topic.written_by() else { return Ok(()) };

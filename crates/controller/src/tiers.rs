@@ -130,6 +130,15 @@ pub(crate) fn change_configs(
     let new = options.with_layers(image, configs, |layers| TopicConfig::resolve(&layers));
     // A changed default of the brokers only ends the uploads.
     let disables = !new.remote_storage_enable && (was_enabled || is_enabled(configs).is_some());
+    if has_tier
+        && disables
+        && let Some(mirror) = topic.written_by()
+    {
+        return Err(invalid(format!(
+            "The mirror {mirror} copies the topic {name}, and the copy would lose the records that are only in the \
+             object store. Set remote.log.copy.disable=true to end the uploads, or promote the topic first."
+        )));
+    }
     if disables && !new.remote_log_delete_on_disable {
         return Err(invalid(
             "It is invalid to disable remote storage without deleting remote data. If you want to keep the remote data \

@@ -21,6 +21,7 @@ mod exemptions;
 mod fetch_session;
 mod fetcher;
 mod groups;
+mod leader_obstacles;
 mod led_copy;
 mod local_rights;
 mod metrics;
@@ -69,6 +70,8 @@ use self::source::Source;
 use self::state::{RunningMirror, Task};
 use crate::mutations;
 use crate::registry::Registry;
+use crate::repair::Repairs;
+use crate::tier::Tier;
 
 /// The time limit of a request to the controller.
 const CONTROLLER_TIMEOUT: Duration = Duration::from_secs(10);
@@ -78,16 +81,25 @@ pub struct Mirrors {
     core: Arc<Core>,
     coordinators: Arc<Coordinators>,
     registry: Arc<Registry>,
+    repairs: Arc<Repairs>,
+    tier: Arc<Tier>,
     /// By name.
     running: Mutex<BTreeMap<String, Arc<RunningMirror>>>,
 }
 
 impl Mirrors {
-    pub fn new(coordinators: &Arc<Coordinators>, registry: &Arc<Registry>) -> Self {
+    pub fn new(
+        coordinators: &Arc<Coordinators>,
+        registry: &Arc<Registry>,
+        repairs: &Arc<Repairs>,
+        tier: &Arc<Tier>,
+    ) -> Self {
         Self {
             core: Arc::clone(&coordinators.core),
             coordinators: Arc::clone(coordinators),
             registry: Arc::clone(registry),
+            repairs: Arc::clone(repairs),
+            tier: Arc::clone(tier),
             running: Mutex::default(),
         }
     }

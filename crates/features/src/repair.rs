@@ -29,6 +29,7 @@ use std::fmt;
 use std::ops::Range;
 use std::sync::Arc;
 
+use chronik_controller::check_may_lose_records;
 use chronik_coordinator_runtime::Coordinators;
 use chronik_core::Core;
 use chronik_core::control::kind;
@@ -274,8 +275,15 @@ impl Repairs {
 
     /// Gives up the records in `offsets` that no replica has.
     pub fn skip(&self, tp: TopicPartition, offsets: Range<Offset>) {
-        self.state.lock().totals.insert(tp, Totals::default());
-        self.request(tp, |log| log.skip = Some(offsets));
+        let image = self.core.image();
+        let refusal =
+            image.topic(tp.topic_id).and_then(|topic| check_may_lose_records(topic).err());
+        let is_allowed = refusal.is_none();
+
+        self.state.lock().totals.insert(tp, Totals { skip_error: refusal, ..Totals::default() });
+        if is_allowed {
+            self.request(tp, |log| log.skip = Some(offsets));
+        }
     }
 
     /// Whether the work that an operator has requested is running, and its totals. The totals of

@@ -4,7 +4,7 @@
 //! epochs again. A record is compared instead of a batch, because compaction rewrites batches in each cluster.
 
 use chronik_protocol::batch::{RecordRef, records};
-use chronik_types::{Offset, Timestamp, crc32c};
+use chronik_types::{Offset, Timestamp, crc32c, crc32c_of_parts};
 
 /// A batch with more bytes after decompression is not compared.
 const DECOMPRESSED_BYTES_MAX: usize = 64 << 20;
@@ -16,6 +16,7 @@ pub struct LastRecord {
     timestamp: Timestamp,
     key_crc: Option<u32>,
     value_crc: Option<u32>,
+    headers_crc: u32,
 }
 
 impl LastRecord {
@@ -27,11 +28,14 @@ impl LastRecord {
     }
 
     fn of(record: RecordRef<'_>) -> Self {
+        let mut headers =
+            record.headers.flat_map(|header| [header.key, header.value.unwrap_or_default()]);
         Self {
             offset: record.offset,
             timestamp: record.timestamp,
             key_crc: record.key.map(crc32c),
             value_crc: record.value.map(crc32c),
+            headers_crc: crc32c_of_parts(&mut headers),
         }
     }
 

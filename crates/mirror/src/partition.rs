@@ -32,6 +32,9 @@ const SLOW_RETRY: Duration = Duration::from_secs(5);
 /// Transient causes are reported after this time without a response.
 const TRANSIENT_TIME: Duration = Duration::from_secs(5);
 
+/// A comparison of the last record is reported after this time, because nothing is copied until it ends.
+const SLOW_COMPARISON: Duration = Duration::from_secs(30);
+
 /// A source that refuses the next offset this often in a row has lost it, unless its epochs show otherwise.
 const REFUSALS_MAX: u32 = 25;
 
@@ -136,6 +139,12 @@ enum Comparison {
     Done,
 }
 
+impl Comparison {
+    fn is_running(self) -> bool {
+        matches!(self, Self::ReadLocal | Self::FetchSource(_))
+    }
+}
+
 /// The offsets in the last fetch response.
 #[derive(Clone, Copy, Debug)]
 struct SourceOffsets {
@@ -158,6 +167,8 @@ pub struct PartitionCopy {
     source_epoch: LeaderEpoch,
     phase: Phase,
     comparison: Comparison,
+    /// When the running comparison began. An interruption repeats it, but does not change this time.
+    comparing_since: Option<Monotonic>,
     /// The log start offset of the source.
     source_start: Offset,
     source: Option<SourceOffsets>,
@@ -187,6 +198,7 @@ impl PartitionCopy {
             source_epoch: LeaderEpoch::NONE,
             phase: Phase::Validate,
             comparison: Comparison::Deferred,
+            comparing_since: None,
             source_start: Offset::ZERO,
             source: None,
             watermarks: Watermarks::default(),
@@ -249,6 +261,15 @@ impl PartitionCopy {
     #[must_use]
     pub fn accepts_batches(&self) -> bool {
         self.comparison == Comparison::Done
+    }
+
+    /// The obstacle to a promotion while the last record of a compacted topic is not compared. For other topics, the
+    /// promotion compares the last batch itself.
+    #[must_use]
+    pub fn uncompared(&self, local: &LocalLog) -> Option<Cause> {
+        let is_compared = self.phase == Phase::Fetch && self.comparison == Comparison::Done;
+        let is_compacted = local.delete_retention.is_some();
+        (is_compacted && !is_compared && self.final_cause().is_none()).then(comparing)
     }
 
     /// Stops the copy: for good if the cause is final, and otherwise for a moment.
@@ -365,7 +386,8 @@ impl PartitionCopy {
     }
 
     /// Handles a response to [`Step::Fetch`] that does not list the partition, because nothing has changed.
-    pub fn on_unchanged(&mut self, at: Monotonic) {
+    pub fn on_unchanged(&mut self, at: Monotonic, local: &LocalLog) {
+        self.begin_comparison(local, false);
         if let Some(source) = &mut self.source {
             source.earlier_last_stable = source.last_stable;
         }
@@ -377,8 +399,12 @@ impl PartitionCopy {
             self.watermarks.add(source.end, at);
         }
         self.responded_at = at;
-        self.cause = None;
         self.refusals = 0;
+
+        let since = self.comparing_since.unwrap_or(at);
+        self.comparing_since = self.comparison.is_running().then_some(since);
+        let is_slow = self.comparing_since.is_some_and(|since| at.since(since) >= SLOW_COMPARISON);
+        self.cause = is_slow.then(comparing);
     }
 
     /// Handles the response to [`Step::Fetch`], which shows the state of the source at the time `at` or later.
@@ -395,8 +421,9 @@ impl PartitionCopy {
         }
 
         let mut appends = Appends::after(local.end, local.last_epoch);
-        self.begin_comparison(local, fetched);
-        let is_comparing = !matches!(self.comparison, Comparison::Deferred | Comparison::Done);
+        let has_new_records = !fetched.records.is_empty() || fetched.high_watermark > local.end;
+        self.begin_comparison(local, has_new_records);
+        let is_comparing = self.comparison.is_running();
         let result = if is_comparing {
             self.compare(limits, fetched)
         } else {
@@ -439,12 +466,11 @@ impl PartitionCopy {
     }
 
     /// Begins a deferred comparison if it is due.
-    fn begin_comparison(&mut self, local: &LocalLog, fetched: &Fetched<'_>) {
+    fn begin_comparison(&mut self, local: &LocalLog, has_new_records: bool) {
         if self.comparison != Comparison::Deferred {
             return;
         }
 
-        let has_new_records = !fetched.records.is_empty() || fetched.high_watermark > local.end;
         let is_compacted = local.delete_retention.is_some();
         if local.start >= local.end || mutations::skip_last_record_comparison() {
             self.comparison = Comparison::Done;
@@ -618,4 +644,9 @@ impl PartitionCopy {
         let cause = self.cause.iter().filter(move |cause| has_lasted || !cause.kind.is_transient());
         cause.chain(&self.skipped)
     }
+}
+
+/// The cause of a partition that waits for the comparison of its last record.
+fn comparing() -> Cause {
+    CauseKind::Comparing.because("The last copied record is not yet compared with the source.")
 }

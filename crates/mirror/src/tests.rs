@@ -205,7 +205,7 @@ fn only_an_offset_that_stays_out_of_range_is_lost() {
     let mut copy = compared();
     for _ in 0..30 {
         assert_eq!(refuse(&mut copy), Step::Validate);
-        copy.on_unchanged(at(1));
+        copy.on_unchanged(at(1), &local());
     }
     assert!(
         (0..99).all(|_| refuse(&mut copy) == Step::Validate),

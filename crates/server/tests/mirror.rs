@@ -6,6 +6,7 @@ mod cutover;
 mod diverged;
 mod document;
 mod hosted;
+mod lost_records;
 mod stepwise;
 
 use std::{path::Path, process::Command, time::Duration};

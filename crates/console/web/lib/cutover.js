@@ -5,12 +5,12 @@
 /** @typedef {{ text: string, state: State, obstacles: Cause[] }} Condition */
 
 /** The kinds of obstacles that are not faults of the mirror. */
-const WAITS = ["not_copied", "lag", "open_transaction", "group_members", "writes", "different_records"];
+const WAITS = ["not_copied", "lag", "comparing", "open_transaction", "group_members", "writes", "different_records"];
 
 /** @param {Cause[]} all @returns {Condition[]} */
 export function conditions(all) {
   const of = (/** @type {string[]} */ ...kinds) => all.filter(({ kind }) => kinds.includes(kind));
-  const [faults, missing] = [all.filter(({ kind }) => !WAITS.includes(kind)), of("not_copied", "lag")];
+  const [faults, missing] = [all.filter(({ kind }) => !WAITS.includes(kind)), of("not_copied", "lag", "comparing")];
   // After a fault, the source may not have been read. A partition with lag does not report its transactions.
   const clear = faults.length === 0 ? "met" : "unknown";
   return [

@@ -462,7 +462,10 @@ impl Fetcher {
                     Err(cause) => self.fail(assigned, cause),
                 },
                 None if omits_unchanged => {
-                    assigned.update(received, Step::Fetch(from), |state| state.on_unchanged(at));
+                    let local = assigned.copy.local();
+                    assigned.update(received, Step::Fetch(from), |state| {
+                        state.on_unchanged(at, &local)
+                    });
                 }
                 None => {}
             }

@@ -18,6 +18,7 @@ use prost::Message as _;
 
 use super::detached;
 use super::groups::not_stored;
+use super::leader_obstacles;
 use super::led_copy::LedCopy;
 use super::moving_groups::{self, MovingGroups};
 use super::source::Source;
@@ -191,15 +192,18 @@ async fn own_report(mirrors: &Mirrors, request: &ReportRequest) -> MirrorReport 
     let led = copies.iter().filter(|copy| !copy.partition.has_ended());
     let statuses = join_all(led.map(|copy| partition_status(mirrors, &state, copy, request, now)));
     let mut partitions = Vec::new();
-    let mut unread = Vec::new();
+    let mut obstacles = Vec::new();
     for status in statuses.await {
         match status {
             Ok(status) => partitions.push(status),
-            Err(cause) => unread.push(cause),
+            Err(cause) => obstacles.push(cause),
         }
     }
+    if request.with_last_batches {
+        obstacles.extend(leader_obstacles::of(mirrors, &copies));
+    }
 
-    let current = state.causes(&image, now).into_iter().chain(failure).chain(unread);
+    let current = state.causes(&image, now).into_iter().chain(failure).chain(obstacles);
     let (notices, causes) = current.partition(|cause| cause.kind.is_notice());
     let lag = state.totals(now).lag_records;
     let is_known = partitions.iter().all(|status| status.source_end.is_some());

@@ -6,7 +6,8 @@ use std::sync::atomic::Ordering;
 
 use chronik_config_keys::ConfigMap;
 use chronik_controller::{
-    ApiError, TierChange, check_recovery_level, check_tier_level, is_internal,
+    ApiError, TierChange, check_may_lose_records, check_recovery_level, check_tier_level,
+    is_internal,
 };
 use chronik_core::audit;
 use chronik_core::feature::{Caller, ClusterRight};
@@ -382,19 +383,6 @@ fn partition_of(
     tp.filter(|tp| image.partition(*tp).is_some()).ok_or_else(unknown)
 }
 
-/// Refuses a copy, because its promotion would not notice that it lacks records which the source still has.
-fn check_not_mirrored(image: &MetadataImage, tp: TopicPartition) -> Result<(), ApiError> {
-    let Some(topic) = image.topic(tp.topic_id) else { return Ok(()) };
-    let Some(mirror) = topic.written_by() else { return Ok(()) };
-
-    let name = &topic.name;
-    let text = format!(
-        "The mirror {mirror} copies this topic. Run `chronik mirror resync {mirror} {name}` to copy the lost records \
-         again. If the source does not have them, run `chronik mirror failover {mirror} {name}` first, and then give them up."
-    );
-    Err(ApiError::new(ErrorCode::InvalidRequest, text))
-}
-
 /// Gives up the lost records in a range of offsets. The faults of the response are the lost offsets
 /// that remain.
 async fn give_up(
@@ -415,7 +403,10 @@ async fn give_up(
             "This broker does not maintain the partition at the moment. Try again.",
         ));
     }
-    check_not_mirrored(image, tp)?;
+    if let Some(topic) = image.topic(tp.topic_id) {
+        check_may_lose_records(topic)
+            .map_err(|remedy| ApiError::new(ErrorCode::InvalidRequest, remedy))?;
+    }
 
     let AlterTierRequest { topic, partition, from, to, .. } = request;
     let lost = if request.validate_only {

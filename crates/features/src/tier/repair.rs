@@ -369,6 +369,14 @@ async fn read_block(
     })
 }
 
+/// Whether there is known damage in objects whose records have left the disk.
+pub fn lacks_records(tier: &Tier, partition: &Partition) -> bool {
+    let Some(pointer) = repairable(tier, partition) else { return false };
+    let local_start = partition.log.start().0;
+    let is_only_in_store = |part: &Damaged| part.offsets.start.max(pointer.log_start) < local_start;
+    tier.objects.damage_of(&pointer).iter().any(is_only_in_store)
+}
+
 /// The offsets of a led partition that neither the store nor the disk has, after all that can be
 /// repaired.
 ///

@@ -1,5 +1,7 @@
 //! The comparison of the last copied record with the source.
 
+use chronik_protocol::batch::Header;
+
 use super::*;
 
 fn uncompacted() -> LocalLog {
@@ -29,7 +31,11 @@ fn comparing() -> PartitionCopy {
 
 #[test]
 pub(super) fn another_record_stops_the_copy_for_good() {
+    let mut with_header = BatchBuilder::new().base_offset(Offset(9));
+    let header = Header { key: b"trace", value: None };
+    with_header.append(Timestamp(1), Some(b"key"), Some(b"value"), &[header]).unwrap();
     let others = [
+        with_header.build().unwrap().to_vec(),
         batch_of(9, 1, &[Some(b"other")]),
         batch_of(9, 2, &[Some(b"value")]),
         batch_of(9, 1, &[None]),
@@ -97,4 +103,39 @@ fn a_failing_read_is_repeated_and_then_reported() {
         copy.on_last_record(at(second), Err(CauseKind::LocalPartition.because("It fails.")));
         assert_eq!(copy.causes(at(second)).count(), usize::from(second >= 6));
     }
+}
+
+#[test]
+fn a_slow_comparison_is_reported_across_interruptions_until_it_ends() {
+    let kinds = |copy: &PartitionCopy| Vec::from_iter(copy.causes(at(40)).map(|cause| cause.kind));
+    let mut copy = comparing();
+    copy.on_unchanged(at(30), &uncompacted());
+    assert_eq!(kinds(&copy), []);
+
+    copy.on_connected();
+    copy.on_validated(at(31), None, EpochEnd::UNKNOWN);
+    copy.on_fetched(at(31), &uncompacted(), &LIMITS, &response(11, 11, &[]));
+    assert_eq!(kinds(&copy), [CauseKind::Comparing]);
+
+    copy.on_last_record(at(32), Ok(LastRecord::of_batch(&batch(9, 3))));
+    copy.on_fetched(at(32), &uncompacted(), &LIMITS, &response(11, 11, &batch(9, 3)));
+    assert_eq!(kinds(&copy), []);
+}
+
+#[test]
+fn a_compacted_copy_is_not_promoted_before_its_comparison() {
+    let mut copy = validated((3, 10));
+    assert_eq!(copy.uncompared(&uncompacted()), None);
+    assert!(copy.uncompared(&local()).is_some());
+
+    // A fetch session can omit the partition from all responses.
+    copy.on_unchanged(at(1), &local());
+    assert_eq!(copy.step(at(1), Offset(10)), Step::ReadLast);
+    copy.on_last_record(at(1), Ok(LastRecord::of_batch(&batch(9, 3))));
+    assert!(copy.uncompared(&local()).is_some());
+
+    copy.on_fetched(at(1), &local(), &LIMITS, &response(10, 10, &batch(9, 3)));
+    assert_eq!(copy.uncompared(&local()), None);
+    copy.on_connected();
+    assert!(copy.uncompared(&local()).is_some());
 }

@@ -111,7 +111,6 @@ fn a_copy_that_cannot_read_its_last_record_names_the_store_and_continues_later()
     local.run("mirror resume old");
     local.retry_until("mirror status old", "no lag");
     local.expect("mirror promote old orders --wait 5s --yes", 10, "the object store");
-    local.expect("tier give-up orders --yes", 1, "chronik mirror resync old orders");
 
     source.run("produce orders second");
     local.retry_until("mirror status old", "the object store");
