@@ -90,7 +90,7 @@ kinds! {
     Lag: "lag", "Wait until the copy has caught up.";
     Comparing: "comparing",
         "Wait: after an interruption, the mirror fetches one batch of each partition again, within --max-rate. If that \
-         does not end, check the object store of the source.";
+         does not end, raise that rate, or check the object store of the source.";
     Writes: "writes",
         "Stop the producers. To be certain, deny Write on the topic to User:* in the source.";
     OpenTransaction: "open_transaction", "Wait for its end or its timeout, or abort it in the source.";

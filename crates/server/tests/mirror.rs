@@ -41,7 +41,16 @@ impl Site {
     }
 
     fn start_with_timers(name: &str, timer_divisor: u32, settings: &[&str]) -> Self {
-        let directory = Directory::new(&format!("mirror-{name}"));
+        Self::start_in(Directory::new(&format!("mirror-{name}")), timer_divisor, settings)
+    }
+
+    /// Stops the node, and starts it on its data with these settings.
+    pub fn restart_with_short_timers(self, settings: &[&str]) -> Self {
+        self.node.stop();
+        Self::start_in(self.directory, 5, settings)
+    }
+
+    fn start_in(directory: Directory, timer_divisor: u32, settings: &[&str]) -> Self {
         let registry = format!("schema.registry.listener=127.0.0.1:{}", free_port());
         let settings = [&SMALL[..], &SETTINGS, &[&registry], settings].concat();
         let mut command = Command::new("/bin/sh");

@@ -199,8 +199,9 @@ async fn own_report(mirrors: &Mirrors, request: &ReportRequest) -> MirrorReport 
             Err(cause) => obstacles.push(cause),
         }
     }
-    if request.with_last_batches {
-        obstacles.extend(leader_obstacles::of(mirrors, &copies));
+    // Only the checks of a promotion compare groups.
+    if request.compares_groups {
+        obstacles.extend(leader_obstacles::of(mirrors, &copies, request.with_last_batches));
     }
 
     let current = state.causes(&image, now).into_iter().chain(failure).chain(obstacles);

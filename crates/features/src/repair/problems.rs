@@ -61,8 +61,11 @@ fn range_problem(image: &MetadataImage, node: BrokerId, log: &DamagedLog) -> Pro
     let text = format!("The log of {topic}-{partition} on node {node} is damaged{place}: {state}.");
 
     let skip = if is_lost(log) { " --skip" } else { "" };
-    let command = Some(match topic {
-        METADATA_TOPIC => VERIFY_COMMAND.to_owned(),
+    let mirror = image.topic(log.tp.topic_id).and_then(|topic| topic.written_by());
+    let command = Some(match (topic, mirror) {
+        (METADATA_TOPIC, _) => VERIFY_COMMAND.to_owned(),
+        // The records of a copy cannot be skipped.
+        (_, Some(mirror)) if is_lost(log) => format!("chronik mirror resync {mirror} {topic}"),
         _ => format!("chronik partition repair {topic}:{partition}{skip}"),
     });
 

@@ -54,6 +54,8 @@ pub(super) struct LeaderTierState {
     ends: SeenEnds,
     /// The time of the next regular check of the objects.
     check_at: Monotonic,
+    /// Whether this leader has checked the objects. It does not know what an earlier one has found.
+    has_checked: bool,
     /// The value of `Store::losses` before the last check of the objects.
     pub checked_losses: u64,
     /// The damaged offsets that the last repair could not replace.
@@ -78,6 +80,17 @@ struct Maintenance {
     /// Whether the first object is copied without its deleted records.
     erases: bool,
     uploads: bool,
+}
+
+impl LeaderTier {
+    /// Makes the first check of the objects due at once. Returns whether it is complete.
+    pub(super) fn request_first_check(&self) -> bool {
+        let mut state = self.state.lock();
+        if !state.has_checked {
+            state.check_at = Monotonic::default();
+        }
+        state.has_checked
+    }
 }
 
 impl PartitionTask for Tier {
@@ -291,6 +304,7 @@ async fn check_objects(tier: &Tier, led: &LeaderTier) -> Result<(), RoundError> 
     let mut state = led.state.lock();
     state.check_at = tier.core.now().after(tier.store.check_interval);
     state.checked_losses = losses;
+    state.has_checked = true;
     Ok(())
 }
 

@@ -369,12 +369,30 @@ async fn read_block(
     })
 }
 
-/// Whether there is known damage in objects whose records have left the disk.
-pub fn lacks_records(tier: &Tier, partition: &Partition) -> bool {
-    let Some(pointer) = repairable(tier, partition) else { return false };
+/// What a leader knows about the records that have left its disk.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum StoredRecords {
+    /// There are none, or no check or read has found damage.
+    Intact,
+    /// The leader has not yet looked for missing objects.
+    Unchecked,
+    /// An object is missing or damaged.
+    Damaged,
+}
+
+/// The state of the records that have left the disk. If they are unchecked, their check begins.
+pub fn stored_records(tier: &Tier, partition: &Partition) -> StoredRecords {
     let local_start = partition.log.start().0;
-    let is_only_in_store = |part: &Damaged| part.offsets.start.max(pointer.log_start) < local_start;
-    tier.objects.damage_of(&pointer).iter().any(is_only_in_store)
+    let pointer = repairable(tier, partition).filter(|pointer| pointer.log_start < local_start);
+    let Some(pointer) = pointer else { return StoredRecords::Intact };
+
+    let damage = tier.objects.damage_of(&pointer);
+    if damage.iter().any(|part| part.offsets.start < local_start) {
+        return StoredRecords::Damaged;
+    }
+
+    let has_checked = tier.led.get(partition.tp).is_some_and(|led| led.request_first_check());
+    if has_checked { StoredRecords::Intact } else { StoredRecords::Unchecked }
 }
 
 /// The offsets of a led partition that neither the store nor the disk has, after all that can be

@@ -41,7 +41,13 @@ fn a_copy_keeps_the_records_of_its_tier() {
     source.run("produce orders second");
     local.retry_until("tier verify orders", "offsets 0 to 0");
 
-    local.expect("mirror promote old orders --wait 5s --yes", 10, "an object of its tier");
+    local.expect("mirror promote old orders --dry-run", 10, "an object of its tier");
+
+    // A new leader does not know the damage, and its first regular check is far away.
+    settings.push("remote.log.catalog.interval.ms=3600000");
+    let local = local.restart_with_short_timers(&settings);
+    local.retry_until("mirror status old", "no lag");
+    local.expect("mirror promote old orders --wait 10s --yes", 10, "an object of its tier");
     local.expect("tier give-up orders --yes", 1, REMEDY);
     resync_and_promote(&local);
 }
@@ -67,6 +73,7 @@ fn damaged_records_of_a_copy_are_not_skipped() {
         .unwrap();
     local.retry_until("partition verify orders", "still damaged");
 
+    local.retry_until("cluster health", REMEDY);
     local.expect("mirror promote old orders --wait 5s --yes", 10, "damaged records");
     local.expect("partition repair orders:0 --skip --yes", 10, REMEDY);
     resync_and_promote(&local);
