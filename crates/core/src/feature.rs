@@ -13,8 +13,22 @@ use futures_util::future::BoxFuture;
 use prometheus_client::encoding::DescriptorEncoder;
 
 use crate::controller::client::ControllerError;
+use crate::partition::Partition;
 use crate::partition::mode::{PartitionMode, TopicMode};
 use crate::problem::{Kind, Problem};
+
+/// What a leader knows about the records of its partition. The worst state is the greatest.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub enum Integrity {
+    /// No check or read has found damage.
+    Intact,
+    /// The leader has not yet looked for missing objects in the object store.
+    Unchecked,
+    /// An object with records that have left the disk is missing or damaged.
+    DamagedObject,
+    /// A segment is damaged, and not yet repaired.
+    DamagedSegment,
+}
 
 /// What a feature adds to a node. The core and monitoring ask all features in the order of their list.
 pub trait Feature: Send + Sync {
@@ -57,6 +71,11 @@ pub trait Feature: Send + Sync {
     /// Whether the damaged segment with this base offset has records that cannot be restored.
     fn has_lost(&self, _: TopicPartition, _: Offset) -> bool {
         false
+    }
+
+    /// What it knows about the records of a led partition. If they are unchecked, their check begins.
+    fn check_integrity(&self, _: &Partition) -> Integrity {
+        Integrity::Intact
     }
 
     /// Deletes its files in the object store that a catalog proves to be garbage. Called on one broker of the cluster.

@@ -76,8 +76,8 @@ impl Features {
         let repairs = Arc::new(Repairs::new(coordinators));
         let registry = Arc::new(Registry::new(core));
         let queues = Arc::new(Queues::new(coordinators));
+        let mirrors = Arc::new(Mirrors::new(coordinators, &registry));
         let tier = Arc::new(Tier::new(coordinators, &store, &registry, options.tier));
-        let mirrors = Arc::new(Mirrors::new(coordinators, &registry, &repairs, &tier));
         let tables = Arc::new(Tables::new(core, &store, &registry, options.tables));
         let sessions = Arc::new(Sessions::new(core));
         let store_replication = Arc::new(StoreReplication::new(core, &store));

@@ -70,8 +70,6 @@ use self::source::Source;
 use self::state::{RunningMirror, Task};
 use crate::mutations;
 use crate::registry::Registry;
-use crate::repair::Repairs;
-use crate::tier::Tier;
 
 /// The time limit of a request to the controller.
 const CONTROLLER_TIMEOUT: Duration = Duration::from_secs(10);
@@ -81,25 +79,16 @@ pub struct Mirrors {
     core: Arc<Core>,
     coordinators: Arc<Coordinators>,
     registry: Arc<Registry>,
-    repairs: Arc<Repairs>,
-    tier: Arc<Tier>,
     /// By name.
     running: Mutex<BTreeMap<String, Arc<RunningMirror>>>,
 }
 
 impl Mirrors {
-    pub fn new(
-        coordinators: &Arc<Coordinators>,
-        registry: &Arc<Registry>,
-        repairs: &Arc<Repairs>,
-        tier: &Arc<Tier>,
-    ) -> Self {
+    pub fn new(coordinators: &Arc<Coordinators>, registry: &Arc<Registry>) -> Self {
         Self {
             core: Arc::clone(&coordinators.core),
             coordinators: Arc::clone(coordinators),
             registry: Arc::clone(registry),
-            repairs: Arc::clone(repairs),
-            tier: Arc::clone(tier),
             running: Mutex::default(),
         }
     }

@@ -33,7 +33,8 @@ use chronik_controller::check_may_lose_records;
 use chronik_coordinator_runtime::Coordinators;
 use chronik_core::Core;
 use chronik_core::control::kind;
-use chronik_core::feature::Feature;
+use chronik_core::feature::{Feature, Integrity};
+use chronik_core::partition::Partition;
 use chronik_core::problem::{Kind, Problem};
 use chronik_log::{Damage, UnprovenTransaction};
 use chronik_peer::Message;
@@ -342,6 +343,11 @@ impl Feature for Repairs {
     fn has_lost(&self, tp: TopicPartition, segment: Offset) -> bool {
         let obstacle = self.with_log(tp, |log| log.segments.get(&segment)?.obstacle.clone());
         obstacle.flatten().is_some_and(|obstacle| obstacle.is_loss())
+    }
+
+    fn check_integrity(&self, partition: &Partition) -> Integrity {
+        let is_damaged = self.with_log(partition.tp, |log| !log.segments.is_empty());
+        if is_damaged == Some(true) { Integrity::DamagedSegment } else { Integrity::Intact }
     }
 
     fn problem_kinds(&self) -> &'static [Kind] {

@@ -57,7 +57,8 @@ use chronik_coordinator_runtime::Coordinators;
 use chronik_core::Core;
 use chronik_core::controller::code_of;
 use chronik_core::event::{Event, Severity};
-use chronik_core::feature::Feature;
+use chronik_core::feature::{Feature, Integrity};
+use chronik_core::partition::Partition;
 use chronik_core::partition::mode::{PartitionMode, TopicMode, WriteMode};
 use chronik_core::problem::{Kind, Problem};
 use chronik_core::tasks::led_partitions::{self, LedPartitions};
@@ -323,6 +324,10 @@ impl Feature for Tier {
                 partitions.apply_image(partition.tp);
             }
         }
+    }
+
+    fn check_integrity(&self, partition: &Partition) -> Integrity {
+        repair::check_integrity(self, partition)
     }
 
     fn problem_kinds(&self) -> &'static [Kind] {

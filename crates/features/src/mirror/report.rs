@@ -190,7 +190,8 @@ async fn own_report(mirrors: &Mirrors, request: &ReportRequest) -> MirrorReport 
     let now = mirrors.core.now();
     let copies = state.copies();
     let led = copies.iter().filter(|copy| !copy.partition.has_ended());
-    let statuses = join_all(led.map(|copy| partition_status(mirrors, &state, copy, request, now)));
+    let statuses =
+        join_all(led.clone().map(|copy| partition_status(mirrors, &state, copy, request, now)));
     let mut partitions = Vec::new();
     let mut obstacles = Vec::new();
     for status in statuses.await {
@@ -201,7 +202,10 @@ async fn own_report(mirrors: &Mirrors, request: &ReportRequest) -> MirrorReport 
     }
     // Only the checks of a promotion compare groups.
     if request.compares_groups {
-        obstacles.extend(leader_obstacles::of(mirrors, &copies, request.with_last_batches));
+        let is_last_check = request.with_last_batches;
+        obstacles.extend(
+            led.filter_map(|copy| leader_obstacles::of(&mirrors.core, copy, is_last_check)),
+        );
     }
 
     let current = state.causes(&image, now).into_iter().chain(failure).chain(obstacles);

@@ -12,6 +12,7 @@ use std::ops::Range;
 use std::sync::Arc;
 
 use bytes::Bytes;
+use chronik_core::feature::Integrity;
 use chronik_core::partition::Partition;
 use chronik_metadata::record::{TierKind, TierObject, TierPointer};
 use chronik_protocol::batch::BatchHeader;
@@ -369,30 +370,19 @@ async fn read_block(
     })
 }
 
-/// What a leader knows about the records that have left its disk.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum StoredRecords {
-    /// There are none, or no check or read has found damage.
-    Intact,
-    /// The leader has not yet looked for missing objects.
-    Unchecked,
-    /// An object is missing or damaged.
-    Damaged,
-}
-
 /// The state of the records that have left the disk. If they are unchecked, their check begins.
-pub fn stored_records(tier: &Tier, partition: &Partition) -> StoredRecords {
+pub(super) fn check_integrity(tier: &Tier, partition: &Partition) -> Integrity {
     let local_start = partition.log.start().0;
     let pointer = repairable(tier, partition).filter(|pointer| pointer.log_start < local_start);
-    let Some(pointer) = pointer else { return StoredRecords::Intact };
+    let Some(pointer) = pointer else { return Integrity::Intact };
 
     let damage = tier.objects.damage_of(&pointer);
     if damage.iter().any(|part| part.offsets.start < local_start) {
-        return StoredRecords::Damaged;
+        return Integrity::DamagedObject;
     }
 
     let has_checked = tier.led.get(partition.tp).is_some_and(|led| led.request_first_check());
-    if has_checked { StoredRecords::Intact } else { StoredRecords::Unchecked }
+    if has_checked { Integrity::Intact } else { Integrity::Unchecked }
 }
 
 /// The offsets of a led partition that neither the store nor the disk has, after all that can be
