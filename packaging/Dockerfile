@@ -4,7 +4,7 @@
 # `--build-arg PROGRAM=prebuilt` takes ./chronik instead of compiling it.
 ARG PROGRAM=compiled
 
-FROM rust:1.95.0-slim-bookworm AS compiled
+FROM rust:1.100.1-slim-bookworm AS compiled
 ARG PROFILE=dist
 WORKDIR /source
 COPY . .

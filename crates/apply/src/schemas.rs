@@ -114,7 +114,7 @@ impl Planner<'_> {
             Some(_) => self.overwrite(change),
             None => self.add(change),
         }
-        Ok(Some(new).filter(|_| old.is_none() || self.mode != Mode::Start))
+        Ok((old.is_none() || self.mode != Mode::Start).then_some(new))
     }
 }
 

@@ -125,7 +125,7 @@ pub(crate) async fn run(global: &Global, args: &DevArgs) -> Result<()> {
     let output = Output::new(global);
     let (mut terminate, mut interrupt) =
         (signal(SignalKind::terminate())?, signal(SignalKind::interrupt())?);
-    let temporary = Some(directory.as_path()).filter(|_| args.keep.is_none());
+    let temporary = args.keep.is_none().then_some(directory.as_path());
     let cleanup = Cleanup::start(temporary).map_err(failed)?;
     let result = tokio::select! {
         result = serve(&env, &output, &cleanup, args, &directory) => result,

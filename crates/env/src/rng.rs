@@ -5,7 +5,7 @@ use std::sync::Arc;
 use chronik_types::Uuid;
 use parking_lot::Mutex;
 use rand::rngs::StdRng;
-use rand::{Rng as _, RngCore as _, SeedableRng as _};
+use rand::{Rng as _, RngExt as _, SeedableRng as _};
 
 /// A stream of random numbers. Clones share the stream. [`Rng::fork`] starts a new stream that
 /// depends only on the seed of this one and a name, so that consumers do not affect each other's
@@ -26,7 +26,7 @@ impl Rng {
     /// An unpredictable stream, seeded by the operating system.
     #[must_use]
     pub fn from_os() -> Self {
-        let mut stream = StdRng::from_os_rng();
+        let mut stream: StdRng = rand::make_rng();
         Self { seed: stream.next_u64(), stream: Arc::new(Mutex::new(stream)) }
     }
 

@@ -59,7 +59,7 @@ pub struct Leader {
     leader_epoch: LeaderEpoch,
     partition_epoch: i32,
     /// The other replicas, in the order of the assignment.
-    followers: SmallVec<[FollowerProgress; 2]>,
+    followers: SmallVec<FollowerProgress, 2>,
     min_isr: usize,
     /// Never below the controller's [`PartitionView::min_isr_limit`] in `partition_epoch`.
     min_isr_limit: usize,

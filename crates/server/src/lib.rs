@@ -66,7 +66,6 @@ pub use running::{Running, StartError};
 
 /// Runs the command line of this process.
 #[cfg(feature = "cli")]
-#[must_use]
 pub fn main() -> std::process::ExitCode {
     use chronik_cli::{Cli, Command};
 

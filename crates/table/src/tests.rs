@@ -20,7 +20,7 @@ use chronik_types::Uuid;
 use parquet::file::reader::{FileReader as _, SerializedFileReader};
 use parquet::record::{Field, Row};
 use rand::rngs::StdRng;
-use rand::{Rng as _, SeedableRng as _};
+use rand::{RngExt as _, SeedableRng as _};
 
 use crate::maintenance::{self, Job, Rules, Task};
 use crate::names::Namer;

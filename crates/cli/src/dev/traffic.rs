@@ -148,7 +148,7 @@ impl Flow {
         let env = client.env();
         let mut partitioner = Partitioner::new(self.partitions.into(), 0);
         let mut ticks = tokio::time::interval(self.interval);
-        for id in 1.. {
+        for id in 1..=i64::MAX {
             ticks.tick().await;
 
             let customer = CUSTOMERS.get(env.rng.below(CUSTOMERS.len() as u64) as usize);

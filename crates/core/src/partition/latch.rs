@@ -26,7 +26,7 @@ impl Latch {
     /// Counts down by one. Does nothing on an open latch.
     pub fn count_down(&self) {
         let step = |n: usize| n.checked_sub(1);
-        if self.remaining.fetch_update(Ordering::AcqRel, Ordering::Acquire, step) == Ok(1) {
+        if self.remaining.try_update(Ordering::AcqRel, Ordering::Acquire, step) == Ok(1) {
             self.waiter.wake();
         }
     }

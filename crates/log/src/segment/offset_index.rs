@@ -37,8 +37,7 @@ impl Entry {
 pub(crate) fn valid_prefix(bytes: &[u8], segment_bytes: u64, end: i64) -> (u64, Option<Entry>) {
     let mut last: Option<Entry> = None;
     let mut count = 0;
-    for chunk in bytes.chunks_exact(ENTRY_BYTES) {
-        let Ok(chunk) = chunk.try_into() else { break };
+    for chunk in bytes.as_chunks::<ENTRY_BYTES>().0 {
         let entry = Entry::decode(chunk);
         let ascends = match last {
             Some(before) => entry.offset > before.offset && entry.position > before.position,

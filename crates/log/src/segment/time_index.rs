@@ -38,8 +38,7 @@ impl Entry {
 /// The entries that can belong to a segment that ends at `end` (relative).
 pub(crate) fn valid_prefix(bytes: &[u8], end: i64) -> Vec<Entry> {
     let mut entries: Vec<Entry> = Vec::new();
-    for chunk in bytes.chunks_exact(ENTRY_BYTES) {
-        let Ok(chunk) = chunk.try_into() else { break };
+    for chunk in bytes.as_chunks::<ENTRY_BYTES>().0 {
         let entry = Entry::decode(chunk);
         let ascends = entries.last().map_or(entry.timestamp >= 0 && entry.offset >= 0, |before| {
             entry.timestamp > before.timestamp && entry.offset > before.offset

@@ -25,8 +25,8 @@ pub(crate) fn encode(transaction: &AbortedTransaction) -> [u8; ENTRY_BYTES] {
         transaction.last_offset.0,
         transaction.last_stable_offset.0,
     ];
-    for (field, value) in fields.chunks_exact_mut(8).zip(values) {
-        field.copy_from_slice(&value.to_be_bytes());
+    for (field, value) in fields.as_chunks_mut::<8>().0.iter_mut().zip(values) {
+        *field = value.to_be_bytes();
     }
     bytes
 }
@@ -65,7 +65,7 @@ impl AbortedChecksum {
 /// an aborted flush.
 pub(crate) fn decode(bytes: &[u8], base: Offset, end: Offset) -> Vec<AbortedTransaction> {
     let mut transactions: Vec<AbortedTransaction> = Vec::new();
-    for chunk in bytes.chunks_exact(ENTRY_BYTES) {
+    for chunk in bytes.as_chunks::<ENTRY_BYTES>().0 {
         let Some((version, fields)) = chunk.split_first_chunk::<2>() else { break };
         let mut values = fields.as_chunks::<8>().0.iter().map(|field| i64::from_be_bytes(*field));
         let mut next = || values.next().unwrap_or(-1);

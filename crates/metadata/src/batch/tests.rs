@@ -1,5 +1,3 @@
-use prost::Message as _;
-
 use super::*;
 use crate::record::*;
 

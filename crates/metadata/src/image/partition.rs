@@ -11,7 +11,7 @@ use crate::record;
 
 /// A list of brokers. Up to four are stored inline.
 #[derive(Clone, Default, PartialEq, Eq)]
-pub struct BrokerList(SmallVec<[BrokerId; 4]>);
+pub struct BrokerList(SmallVec<BrokerId, 4>);
 
 impl BrokerList {
     /// A list with one broker.

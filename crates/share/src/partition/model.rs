@@ -12,7 +12,7 @@ use std::time::Duration;
 use chronik_coordinator::share_state::{StateChange, StoredDelivery, StoredRange};
 use chronik_types::{Monotonic, Offset, Timestamp};
 use rand::rngs::SmallRng;
-use rand::{Rng, SeedableRng};
+use rand::{RngExt, SeedableRng};
 
 use super::tests::CONFIG;
 use crate::ranges::RecordState;

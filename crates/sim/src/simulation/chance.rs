@@ -3,8 +3,8 @@
 //! Hash maps, `select!` and openraft's election timeouts use `getrandom`. The crate `mad-turmoil` replaces it, so that
 //! these values follow from the seed, too.
 
-use rand_for_getrandom::SeedableRng as _;
-use rand_for_getrandom::rngs::StdRng;
+use rand::SeedableRng as _;
+use rand::rngs::StdRng;
 
 /// Seeds all further random numbers of `getrandom` in this process.
 pub fn seed(seed: u64) {

@@ -335,7 +335,7 @@ pub fn offsets(s: &mut Session) -> Result<(), Failure> {
                 s.call(&label, version, &within)?;
             }
         }
-        let member_id = Some(member.into()).filter(|_| !member.is_empty());
+        let member_id = (!member.is_empty()).then(|| member.into());
         let group = OffsetFetchRequestGroup {
             member_id,
             member_epoch: epoch,

@@ -170,7 +170,7 @@ fn partitions_of<'a>(
 ) -> Vec<ConsumerProtocolTopicPartition<'a>> {
     let owned =
         ConsumerProtocolTopicPartition { topic: topic.into(), partitions: partitions.to_vec() };
-    Some(owned).filter(|_| !partitions.is_empty()).into_iter().collect()
+    (!partitions.is_empty()).then_some(owned).into_iter().collect()
 }
 
 /// The JoinGroup request of a consumer that owns these partitions.

@@ -22,7 +22,7 @@ pub fn heartbeat(group: &str, member: &str, member_epoch: i32) -> Heartbeat {
 fn owning(partitions: &[i32], request: Heartbeat) -> Heartbeat {
     let tasks = TaskIds { subtopology_id: "0".into(), partitions: partitions.to_vec() };
     Heartbeat {
-        active_tasks: Some(Some(tasks).filter(|_| !partitions.is_empty()).into_iter().collect()),
+        active_tasks: Some((!partitions.is_empty()).then_some(tasks).into_iter().collect()),
         standby_tasks: Some(Vec::new()),
         warmup_tasks: Some(Vec::new()),
         ..request

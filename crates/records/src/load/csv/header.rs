@@ -12,7 +12,7 @@ use super::{
 use crate::{export, load::LoadError};
 
 /// If several fit equally, the later one wins: text and numbers often contain commas.
-const DELIMITERS: [u8; 4] = [b'|', b',', b';', b'\t'];
+const DELIMITERS: [u8; 4] = *b"|,;\t";
 /// The name of a first column without one, in which data frames save their index.
 const INDEX_COLUMN: &str = "index";
 const HEADER_HELP: &str = "`--header-line N` names the line of the header, and `--delimiter` the character between cells.";

@@ -9,7 +9,7 @@ use std::time::Duration;
 
 use chronik_types::{BrokerId, Monotonic, Offset, TopicId, TopicPartition, Uuid};
 use rand::rngs::StdRng;
-use rand::{Rng, SeedableRng};
+use rand::{RngExt, SeedableRng};
 
 use self::faults::{FAULTS, Fault, LOST_DISK_FAULTS};
 use self::network::Connection;

@@ -78,12 +78,10 @@ fn random_runs_violate_no_invariant() {
 #[test]
 fn earlier_failures_do_not_recur() {
     mutations::enable(None);
-    // 5241: after a truncation to the leader's log start offset, a follower kept records that the leader
+    // After a truncation to the leader's log start offset, a follower kept records that the leader
     // could not compare.
-    for seed in [5241] {
-        if let Err(error) = run(seed, &mut BTreeMap::new()) {
-            panic!("{error}");
-        }
+    if let Err(error) = run(5241, &mut BTreeMap::new()) {
+        panic!("{error}");
     }
 }
 

@@ -1,7 +1,7 @@
 //! Validation, decoding and encoding.
 
 use rand::rngs::StdRng;
-use rand::{Rng as _, SeedableRng as _};
+use rand::{RngExt as _, SeedableRng as _};
 use serde_json::{Value, json};
 
 use super::{chain, check, parse, rows};

@@ -1,6 +1,6 @@
 //! Faults of the simulated cluster.
 
-use rand::Rng;
+use rand::RngExt;
 
 use super::Cluster;
 use crate::SubscriptionIds;

@@ -4,7 +4,7 @@ use std::collections::VecDeque;
 
 use bytes::Bytes;
 use chronik_types::BrokerId;
-use rand::Rng;
+use rand::RngExt;
 
 use super::{Cluster, index};
 use crate::tests::sim::broker::{ConnectionId, Role};

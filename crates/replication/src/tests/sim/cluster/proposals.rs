@@ -1,7 +1,7 @@
 //! In-sync set proposals in flight between leaders and the simulated controller.
 
 use chronik_types::{BrokerId, ErrorCode, LeaderEpoch};
-use rand::Rng;
+use rand::RngExt;
 
 use super::{Cluster, index};
 use crate::tests::sim::broker::Role;
