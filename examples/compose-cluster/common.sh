@@ -44,8 +44,8 @@ need_broker() {
 install_python_packages() {
   cmp -s requirements.txt .venv/installed && return
 
-  need python3 "Python 3.11 or later"
-  python3 -c 'import sys; sys.exit(sys.version_info < (3, 11))' || fail "$(python3 -V) is too old; install Python 3.11 or later"
+  need python3 "Python 3.14 or later"
+  python3 -c 'import sys; sys.exit(sys.version_info < (3, 14))' || fail "$(python3 -V) is too old; install Python 3.14 or later"
 
   echo "Installing Python packages into $PWD/.venv" >&2
   python3 -m venv --clear .venv || fail "Python cannot create an environment; on Debian, install python3-venv"

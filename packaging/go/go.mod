@@ -2,4 +2,4 @@
 // The module is not published. Its domain is a reserved one, so the path cannot resolve to foreign code.
 module chronik.test/chronik-stream
 
-go 1.21
+go 1.27

@@ -28,7 +28,7 @@ die() { echo "kafka.sh: $*" >&2; exit 1; }
 need() { command -v "$1" >/dev/null || die "$1 is not installed: $2"; }
 
 install() {
-  need java "a Java 17 runtime (Debian package openjdk-17-jdk-headless)"
+  need java "Java 25 or newer"
   local stamp=$cache/kafka/stamp want
   want=$(sha256sum <"$here/kafka/pom.xml")
   [[ -f $stamp && $(<"$stamp") == "$want" ]] && return

@@ -42,13 +42,13 @@ SETTINGS = {
 
 
 def install_plugins():
-    need("javac", "a Java 17 JDK (Debian package openjdk-17-jdk-headless)")
+    need("javac", "JDK 25 or newer")
     install_kafka()
     sources = [
         HERE / "java/src/chronik/connect/FragileSink.java",
         HERE.parent / "transactions/java/src/chronik/transactions/LineSource.java",
     ]
-    javac = ["javac", "--release", "17", "-Xlint:all,-processing,-classfile", "-Werror", "-proc:none"]
+    javac = ["javac", "--release", "25", "-Xlint:all,-processing,-classfile", "-Werror", "-proc:none"]
 
     def build():
         command([*javac, "-d", CLASSES, "-cp", LIBRARIES, *sources])

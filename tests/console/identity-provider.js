@@ -23,5 +23,5 @@ export async function startIdentityProvider(user, seconds = 600) {
     await ended;
   };
   for await (const issuer of createInterface(child.stdout)) return { issuer, stop };
-  throw new Error("the identity provider did not start; it needs Python 3.11 and openssl");
+  throw new Error("the identity provider did not start; it needs Python 3.14 and openssl");
 }

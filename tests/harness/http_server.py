@@ -6,7 +6,7 @@ from typing import Self
 
 
 class Handler(BaseHTTPRequestHandler):
-    server: "Server"
+    server: Server
     protocol_version = "HTTP/1.1"
     disable_nagle_algorithm = True
 

@@ -11,7 +11,7 @@ from dataclasses import dataclass
 from pathlib import Path
 
 from .errors import SetupError
-from .paths import CACHE, CLIENTS, KAFKA_SH, TESTS
+from .paths import CACHE, CLIENTS, KAFKA_SH, REPOSITORY, TESTS
 
 INSTALL_TIMEOUT_S = 900
 PYTHON = CACHE / "python/bin/python"
@@ -100,7 +100,7 @@ class Python:
             pip = [interpreter, "-m", "pip", "install", "--quiet", "--disable-pip-version-check"]
             command([*pip, "-r", self.requirements])
 
-        once(self.name, [self.requirements], build)
+        once(self.name, [self.requirements, REPOSITORY / ".python-version"], build)
         return interpreter
 
 
@@ -122,17 +122,17 @@ def install_kafka() -> None:
 
 
 def install_java() -> None:
-    need("javac", "a Java 17 JDK (Debian package openjdk-17-jdk-headless)")
+    need("javac", "JDK 25 or newer")
     install_kafka()
 
     sources = sorted((CLIENTS / "java/src").rglob("*.java"))
-    javac = ["javac", "--release", "17", "-Xlint:all,-processing,-classfile", "-Werror", "-proc:none"]
+    javac = ["javac", "--release", "25", "-Xlint:all,-processing,-classfile", "-Werror", "-proc:none"]
     build = [*javac, "-d", JAVA_CLASSES, "-cp", CACHE / "kafka/lib/*", *sources]
     once("java", [*sources, CLIENTS / "kafka/pom.xml"], lambda: command(build))
 
 
 def install_node(folder: Path = CLIENTS / "node", name: str = "node") -> None:
-    need("node", "Node.js 20 or newer")
+    need("node", "Node.js 26 or newer")
     need("npm", "the package manager of Node.js")
     files = [folder / "package.json", folder / "package-lock.json"]
 
@@ -146,7 +146,7 @@ def install_node(folder: Path = CLIENTS / "node", name: str = "node") -> None:
 
 
 def install_go() -> None:
-    need("go", "Go 1.26 or newer")
+    need("go", "Go 1.27 or newer")
     folder = CLIENTS / "go"
 
     def build() -> None:

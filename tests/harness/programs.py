@@ -18,11 +18,11 @@ MEMBERS = {
 
 def compile_java(name, sources):
     """Compiles with Kafka's libraries, into `CACHE / name / "classes"`."""
-    need("javac", "a Java 17 JDK (Debian package openjdk-17-jdk-headless)")
+    need("javac", "JDK 25 or newer")
     install_kafka()
 
     def build():
-        command(["javac", "--release", "17", "-Xlint:all,-processing,-classfile", "-Werror", "-proc:none", "-d", CACHE / name / "classes",
+        command(["javac", "--release", "25", "-Xlint:all,-processing,-classfile", "-Werror", "-proc:none", "-d", CACHE / name / "classes",
                  "-cp", f"{LIBRARIES}/*", *sources])
 
     once(name, [*sources, CLIENTS / "kafka/pom.xml"], build)

@@ -2,14 +2,12 @@
 
 import time
 from collections.abc import Callable
-from typing import Literal, TypeVar
+from typing import Literal
 
 from .errors import Failure, Late
 
-T = TypeVar("T")
 
-
-def await_state(
+def await_state[T](
     what: str | Callable[[], object],
     condition: Callable[[], T | Literal[False] | None],
     timeout_s: float,

@@ -102,7 +102,7 @@ class Site(Cluster):
         for user in users:
             self.run("user", "create", user, "--password-file", password_file)
 
-    def add_profile(self, name: str, other: "Site", user: str) -> None:
+    def add_profile(self, name: str, other: Site, user: str) -> None:
         """Lets the commands of this cluster log in to the other cluster."""
         login = [
             "security.protocol=SASL_PLAINTEXT",

@@ -28,7 +28,7 @@ PREPARE = 'ip link set lo up && mount -t tmpfs -o size=4g none "$0" && exec "$@"
 
 
 def install():
-    need("javac", "a Java 17 JDK (Debian package openjdk-17-jdk-headless)")
+    need("javac", "JDK 25 or newer")
     need("mvn", "Apache Maven resolves Kafka's jars (Debian package maven)")
     sources = sorted((HERE / "shim").glob("*.java"))
     once(JARS.name, [POM], download_jars)
@@ -42,7 +42,7 @@ def download_jars():
 
 
 def build_shim(sources):
-    javac = ["javac", "--release", "17", "-Xlint:all,-processing,-classfile,-path", "-Werror", "-proc:none"]
+    javac = ["javac", "--release", "25", "-Xlint:all,-processing,-classfile,-path", "-Werror", "-proc:none"]
     for release in RELEASES:
         command([*javac, "-d", SHIM / release / "classes", "-cp", f"{JARS / release}/*", *sources])
         command([*JAVA, "-cp", class_path(release), "shim.Patches", release, SHIM / release / "patched"])

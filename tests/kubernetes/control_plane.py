@@ -57,7 +57,7 @@ class Api:
         try:
             self.connection.request(*request)
             response = self.connection.getresponse()
-        except (OSError, http.client.HTTPException):
+        except OSError, http.client.HTTPException:
             # The server closes idle connections.
             self.connection.close()
             self.connection.request(*request)
@@ -75,7 +75,7 @@ class Api:
     def has(self, path):
         try:
             return bool(self.get(path))
-        except (OSError, LookupError):
+        except OSError, LookupError:
             return False
 
 

@@ -65,7 +65,7 @@ KAFKA3_SETTINGS = {
 
 class Kafka3Node(Node):
     ready_text = "[KafkaServer id=1] started"
-    zookeeper: "ZooKeeper"
+    zookeeper: ZooKeeper
 
     def derived_settings(self):
         return {

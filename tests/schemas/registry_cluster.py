@@ -44,7 +44,7 @@ class Registry:
             self.connection.request(method, path, body, self.headers)
             response = self.connection.getresponse()
             return response.status, json.loads(response.read() or "null")
-        except (OSError, http.client.HTTPException):
+        except OSError, http.client.HTTPException:
             self.connection.close()
             raise
 

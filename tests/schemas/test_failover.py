@@ -35,7 +35,7 @@ def test_acknowledged_versions_keep_their_ids(tmp_path):
                     acknowledged[node].append((subject, content["id"], body["schema"]))
                     status, content = reader.call("GET", f"{versions(subject)}/1")
                     assert status == 200 or status >= 500, content
-            except (OSError, http.client.HTTPException):
+            except OSError, http.client.HTTPException:
                 await_state("the start of the node", lambda: cluster.nodes[node].alive(), TIMEOUT_S)
 
     def await_writes(nodes):

@@ -15,7 +15,7 @@ TRUST_STORE = "-Djavax.net.ssl.trustStore=trusted.jks"
 def write_trust_store(folder):
     command(
         [
-            tools.JAVA_25.with_name("keytool"),
+            "keytool",
             "-importcert",
             "-noprompt",
             "-file",
@@ -52,6 +52,7 @@ def spark(folder, settings, queries):
         ],
         {
             "PATH": f"{python}/bin:{os.environ['PATH']}",
+            "JAVA_HOME": str(tools.SPARK_JAVA_HOME),
             "SPARK_LOCAL_IP": "127.0.0.1",
             "SPARK_LOCAL_HOSTNAME": "localhost",
         },
@@ -85,7 +86,7 @@ def trino(folder, settings, queries):
     with Program(
         folder,
         [
-            tools.JAVA_25,
+            "java",
             "-Xmx2g",
             "-XX:TieredStopAtLevel=1",
             "-Djdk.attach.allowAttachSelf=true",

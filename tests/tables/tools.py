@@ -11,7 +11,8 @@ from harness.table_tools import READERS_PYTHON, install_libraries
 HERE = Path(__file__).resolve().parent
 # The folder of `tests/install`.
 SHARED = Path(os.environ.get("XDG_CACHE_HOME") or Path.home() / ".cache") / "chronik"
-JAVA_25 = SHARED / "java-25/lib/jvm/bin/java"
+# Iceberg has no libraries for a Spark after 4.1, and that release does not run on Java 25.
+SPARK_JAVA_HOME = SHARED / "java-21/lib/jvm"
 
 
 def install_readers():
@@ -42,7 +43,7 @@ def install_engines():
         with zipfile.ZipFile(next(folder.glob("*.zip"))) as plugin:
             plugin.extractall(folder / "server/plugin")
 
-    install_tools("java25")
+    install_tools("java21")
     install_python(HERE / "spark/requirements.txt", "tables/pyspark")
     install_libraries(HERE / "spark")
     install_libraries(HERE / "trino", unpack)

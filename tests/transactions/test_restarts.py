@@ -40,7 +40,7 @@ def test_restarts(environment: Environment) -> None:
         worker.join(RECOVERY_TIMEOUT_S)
 
 
-def await_commits(workers: list["Worker"]) -> None:
+def await_commits(workers: list[Worker]) -> None:
     """Waits for two commits of each producer, because the first transaction can have begun earlier."""
     goals = {worker: worker.commits + 2 for worker in workers}
 

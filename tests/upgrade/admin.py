@@ -23,12 +23,12 @@ LITERAL, READ, ALLOW = 3, 3, 3
 
 
 class Refused(Failure):
-    def __init__(self, node: "ReleaseNode", request: Any, result: Any) -> None:
+    def __init__(self, node: ReleaseNode, request: Any, result: Any) -> None:
         self.error = errors.for_code(result.error_code)
         super().__init__(f"node {node.number} responded to {request} with {self.error.__name__}: {result}")
 
 
-def call(node: "ReleaseNode", request: Any, results: str | None = None) -> Any:
+def call(node: ReleaseNode, request: Any, results: str | None = None) -> Any:
     """The response, or its only item in the list `results`. Raises `Refused` for an error code, or `OSError`."""
     request.with_header(1, "upgrade")
     with (
@@ -47,20 +47,20 @@ def call(node: "ReleaseNode", request: Any, results: str | None = None) -> Any:
     return result
 
 
-def has_transactions(node: "ReleaseNode") -> bool:
+def has_transactions(node: ReleaseNode) -> bool:
     return any(api.api_key == END_TXN for api in call(node, ApiVersionsRequest(version=0)).api_keys)
 
 
-def metadata(node: "ReleaseNode") -> Any:
+def metadata(node: ReleaseNode) -> Any:
     return call(node, MetadataRequest(version=12, topics=None, allow_auto_topic_creation=False))
 
 
-def topic_names(node: "ReleaseNode") -> dict[str, str]:
+def topic_names(node: ReleaseNode) -> dict[str, str]:
     """The name for each topic ID."""
     return {urlsafe_b64encode(topic.topic_id.bytes).decode().rstrip("="): topic.name for topic in metadata(node).topics}
 
 
-def fetch(node: "ReleaseNode", topic: str, partition: int, offset: int) -> Any:
+def fetch(node: ReleaseNode, topic: str, partition: int, offset: int) -> Any:
     """Reads from the replica on this node, also if it is a follower."""
     position = FetchRequest.FetchTopic.FetchPartition(
         partition=partition, fetch_offset=offset, partition_max_bytes=1 << 24
@@ -72,22 +72,22 @@ def fetch(node: "ReleaseNode", topic: str, partition: int, offset: int) -> Any:
     return call(node, request).responses[0].partitions[0]
 
 
-def create_topic(node: "ReleaseNode", topic: str, partitions: int, settings: dict[str, str]) -> None:
+def create_topic(node: ReleaseNode, topic: str, partitions: int, settings: dict[str, str]) -> None:
     topics = [(topic, partitions, -1, [], list(settings.items()))]
     call(node, messages.CreateTopicsRequest(version=4, topics=topics, timeout_ms=TIMEOUT_MS), "topics")
 
 
-def delete_topic(node: "ReleaseNode", topic: str) -> None:
+def delete_topic(node: ReleaseNode, topic: str) -> None:
     call(node, messages.DeleteTopicsRequest(version=3, topic_names=[topic], timeout_ms=TIMEOUT_MS), "responses")
 
 
-def configure(node: "ReleaseNode", topic: str, key: str, value: str) -> None:
+def configure(node: ReleaseNode, topic: str, key: str, value: str) -> None:
     """Changes a setting of a topic, or of the cluster if `topic` is empty."""
     resources = [(TOPIC if topic else BROKER, topic, [(key, 0, value)])]
     call(node, messages.IncrementalAlterConfigsRequest(version=0, resources=resources), "responses")
 
 
-def settings(node: "ReleaseNode", topic: str) -> dict[str, str]:
+def settings(node: ReleaseNode, topic: str) -> dict[str, str]:
     """The settings that were changed for a topic, or for the cluster if `topic` is empty."""
     resources = [(TOPIC if topic else BROKER, topic, None)]
     result = call(node, messages.DescribeConfigsRequest(version=2, resources=resources), "results")
@@ -98,17 +98,17 @@ def settings(node: "ReleaseNode", topic: str) -> dict[str, str]:
     }
 
 
-def grant(node: "ReleaseNode", name: str, topic: str, principal_type: str = "User") -> None:
+def grant(node: ReleaseNode, name: str, topic: str, principal_type: str = "User") -> None:
     creations = [(TOPIC, topic, LITERAL, f"{principal_type}:{name}", "*", READ, ALLOW)]
     call(node, messages.CreateAclsRequest(version=1, creations=creations), "results")
 
 
-def revoke(node: "ReleaseNode", user: str, topic: str) -> None:
+def revoke(node: ReleaseNode, user: str, topic: str) -> None:
     filters = [(TOPIC, topic, LITERAL, f"User:{user}", "*", READ, ALLOW)]
     call(node, messages.DeleteAclsRequest(version=1, filters=filters), "filter_results")
 
 
-def grants(node: "ReleaseNode") -> dict[str, list[str]]:
+def grants(node: ReleaseNode) -> dict[str, list[str]]:
     """The topics that each user may read."""
     found: dict[str, list[str]] = {}
     resources = call(
@@ -120,11 +120,11 @@ def grants(node: "ReleaseNode") -> dict[str, list[str]]:
     return found
 
 
-def set_quota(node: "ReleaseNode", user: str, key: str, value: float) -> None:
+def set_quota(node: ReleaseNode, user: str, key: str, value: float) -> None:
     entries = [([("user", user)], [(key, value, False)])]
     call(node, messages.AlterClientQuotasRequest(version=0, entries=entries), "entries")
 
 
-def quotas(node: "ReleaseNode") -> dict[str, dict[str, float]]:
+def quotas(node: ReleaseNode) -> dict[str, dict[str, float]]:
     entries = call(node, messages.DescribeClientQuotasRequest(version=0, components=[], strict=False)).entries
     return {entry.entity[0].entity_name: {quota.key: quota.value for quota in entry.values} for entry in entries}

@@ -46,7 +46,7 @@ def browse(node: ReleaseNode, state: Acknowledged, user: str) -> bool:
         if refusal.code == http.HTTPStatus.SERVICE_UNAVAILABLE:
             return False
         raise Failure(f"{refusal.url} of {node.program}: {refusal.code} {refusal.read().decode()}") from None
-    except (urllib.error.URLError, ConnectionError, http.client.IncompleteRead):
+    except urllib.error.URLError, ConnectionError, http.client.IncompleteRead:
         return False
 
     expect(f"the user of the open console on node {node.number}", session.get("user"), user)

@@ -57,10 +57,10 @@ class Counters(NamedTuple):
     journal_records: float
 
     @classmethod
-    def of(cls, nodes: LimitedCluster) -> "Counters":
+    def of(cls, nodes: LimitedCluster) -> Counters:
         return cls(*(sum(node.metric(f"chronik_{name}_total") for node in nodes.nodes) for name in cls._fields))
 
-    def since(self, before: "Counters") -> "Counters":
+    def since(self, before: Counters) -> Counters:
         return Counters(*(now - earlier for now, earlier in zip(self, before, strict=True)))
 
 

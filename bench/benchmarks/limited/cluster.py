@@ -131,7 +131,7 @@ class LimitedCluster(LoadedCluster):
             for thread in Path(f"/proc/{node.pid}/task").iterdir():
                 try:
                     lines = (thread / "status").read_text().splitlines()
-                except (FileNotFoundError, ProcessLookupError):
+                except FileNotFoundError, ProcessLookupError:
                     continue
                 switches[thread] = sum(int(line.split()[1]) for line in lines if "ctxt_switches" in line)
         return switches

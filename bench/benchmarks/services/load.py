@@ -27,7 +27,7 @@ MEASURED_S = 20
 
 def install() -> str:
     """Builds the clients. Returns the name and the version of their library."""
-    need("go", "Go 1.26 or newer")
+    need("go", "Go 1.27 or newer")
     build = ["go", "build", "-buildvcs=false", "-o", str(PROGRAM), "."]
     once(PROGRAM.parent.name, list(SOURCES.iterdir()), lambda: command(build, cwd=SOURCES))
 

@@ -30,7 +30,7 @@ def chronik(request: pytest.FixtureRequest) -> Iterator[Broker]:
 
 
 @pytest.hookimpl(hookwrapper=True)
-def pytest_runtest_makereport(item: pytest.Item) -> Generator[None, Any, None]:
+def pytest_runtest_makereport(item: pytest.Item) -> Generator[None, Any]:
     """Adds the log of the brokers to the report of a failed test."""
     report = (yield).get_result()
     if report.failed:
