@@ -120,7 +120,7 @@ pub fn wall() -> i64 {
 pub fn note(who: &str, what: impl fmt::Display) {
     TRACE.with_borrow_mut(|trace| {
         let line = format!("{:>7} {who:<9} {what}", trace.now);
-        for byte in line.bytes().chain([b'\n']) {
+        for byte in line.bytes().chain(*b"\n") {
             trace.hash = (trace.hash ^ u64::from(byte)).wrapping_mul(0x0100_0000_01b3);
         }
         trace.lines += 1;

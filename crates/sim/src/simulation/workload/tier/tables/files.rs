@@ -118,7 +118,7 @@ impl Files {
             let own = cached((&self.data, store), &file.name, |bytes| parquet(bytes, row))?;
             let mut place = (metadata.uri(&file.name), 0);
             for row in own.iter() {
-                rows.extend(Some(row).filter(|_| !deleted.contains(&place)));
+                rows.extend((!deleted.contains(&place)).then_some(row));
                 place.1 += 1;
             }
         }
