@@ -1,4 +1,4 @@
-//! Series whose labels come from users: escaped values, and a limit of their number.
+//! Series whose labels come from users, and the limit of their number.
 
 use std::fmt::{self, Write as _};
 
@@ -24,13 +24,8 @@ impl EncodeLabelValue for Label<'_> {
     fn encode(&self, encoder: &mut LabelValueEncoder<'_>) -> fmt::Result {
         match self {
             Self::Number(number) => write!(encoder, "{number}"),
-            Self::Text(text) if !text.contains(['\\', '"', '\n']) => encoder.write_str(text),
-            Self::Text(text) => text.chars().try_for_each(|character| match character {
-                '\\' => encoder.write_str("\\\\"),
-                '"' => encoder.write_str("\\\""),
-                '\n' => encoder.write_str("\\n"),
-                other => encoder.write_char(other),
-            }),
+            // The encoder escapes the text.
+            Self::Text(text) => encoder.write_str(text),
         }
     }
 }
