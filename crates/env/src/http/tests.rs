@@ -4,7 +4,7 @@ use std::sync::mpsc::{Receiver, channel};
 
 use super::*;
 
-/// A server on the loopback address that is also a proxy, for HTTP and SOCKS 5. Behind a tunnel it responds itself.
+/// A server on the loopback address that is also a proxy, for HTTP and SOCKS 5. It responds itself, also behind a tunnel.
 /// `/to/URL` redirects, and `/loop` redirects to itself.
 struct Mock {
     url: String,
@@ -53,9 +53,9 @@ fn respond(mut stream: &std::net::TcpStream, record: &dyn Fn(String)) -> std::io
         };
         record(request.to_owned());
         let is_secret =
-            |line: &&String| line.starts_with("Proxy-Auth") || line.contains("session=");
+            |line: &&String| line.starts_with("proxy-auth") || line.contains("session=");
         head.iter().filter(is_secret).for_each(|line| record(line.clone()));
-        let (status, location) = match request.split_once(" /to/") {
+        let (status, location) = match request.split_once("/to/") {
             _ if request.starts_with("CONNECT") => {
                 stream.write_all(b"HTTP/1.1 200 OK\r\n\r\n")?;
                 continue;
@@ -83,10 +83,14 @@ fn requests_to_other_machines_pass_the_proxy() {
     let proxy = Mock::start();
     let http = client("http_proxy", &proxy.url.replace("://", "://ann:a%40b@"));
     assert_eq!(http.get("http://id.test/keys", None).unwrap().body, b"ok");
-    let credentials = "Proxy-Authorization: Basic YW5uOmFAYg==";
-    assert_eq!(proxy.received(), ["CONNECT id.test:80", credentials, "GET /keys"]);
+    let credentials = "proxy-authorization: Basic YW5uOmFAYg==";
+    assert_eq!(proxy.received(), ["GET http://id.test/keys", credentials]);
     http.post("http://id.test:81/token", &[], "").unwrap();
-    assert_eq!(proxy.received(), ["CONNECT id.test:81", credentials, "POST /token"]);
+    assert_eq!(proxy.received(), ["POST http://id.test:81/token", credentials]);
+
+    // The mock has no TLS behind its tunnel.
+    assert!(client("https_proxy", &proxy.url).get("https://id.test/keys", None).is_err());
+    assert_eq!(proxy.received(), ["CONNECT id.test:443"]);
 
     let socks = client("ALL_PROXY", &proxy.url.replace("http", "socks5h"));
     assert_eq!(socks.get("http://id.test/keys", None).unwrap().body, b"ok");
@@ -124,7 +128,7 @@ fn the_proxy_is_selected_again_after_a_redirect() {
     client.get(&format!("{direct}/to/http://id.test/to/{last}"), Some("session=1")).unwrap();
     let first = format!("GET /to/http://id.test/to/{last}");
     assert_eq!(local.received(), [&first, "cookie: session=1", "GET /keys"]);
-    assert_eq!(proxy.received(), ["CONNECT id.test:80", &format!("GET /to/{last}")]);
+    assert_eq!(proxy.received(), [format!("GET http://id.test/to/{last}")]);
 
     let error = client.get(&format!("{direct}/loop"), None).err().unwrap();
     assert!(error.contains("redirects"), "{error}");
