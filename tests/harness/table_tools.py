@@ -35,9 +35,13 @@ def trusted_certificate() -> Iterator[None]:
     need("openssl", "`tests/install programs`")
     key = ["-newkey", "ec", "-pkeyopt", "ec_paramgen_curve:P-256", "-nodes", "-keyout", "key.pem"]
     names = ["-subj", "/CN=tables", "-addext", "subjectAltName=IP:127.0.0.1,DNS:localhost"]
+    # Python rejects an issuer without this extension.
+    usage = ["-addext", "keyUsage=keyCertSign,digitalSignature"]
 
     with tempfile.TemporaryDirectory(prefix="chronik-tables-") as folder:
-        command(["openssl", "req", "-x509", *key, *names, "-days", "2", "-out", "certificate.pem"], cwd=Path(folder))
+        command(
+            ["openssl", "req", "-x509", *key, *names, *usage, "-days", "2", "-out", "certificate.pem"], cwd=Path(folder)
+        )
         for variable in "SSL_CERT_FILE", "REQUESTS_CA_BUNDLE", "CURL_CA_BUNDLE":
             os.environ[variable] = f"{folder}/certificate.pem"
         yield

@@ -27,7 +27,6 @@ class Registry:
         address = urlsplit(url)
         if address.scheme == "https":
             context = ssl.create_default_context(cafile=STORES / "ca.pem")
-            context.verify_flags &= ~ssl.VERIFY_X509_STRICT
             if certificate:
                 context.load_cert_chain(certificate)
             self.connection = http.client.HTTPSConnection(address.netloc, timeout=TIMEOUT_S, context=context)

@@ -2,6 +2,9 @@
 
 const { EventSource } = require("eventsource");
 
+// The timer of the next attempt does not keep the process alive.
+setInterval(() => {}, 60_000);
+
 const events = new EventSource(process.argv[2]);
 for (const event of ["start", "message", "binary", "gap", "failure"]) {
   events.addEventListener(event, ({ data }) => console.log(JSON.stringify({ event, ...JSON.parse(data) })));

@@ -23,6 +23,8 @@ organizationName = optional
 organizationalUnitName = optional
 [authority]
 basicConstraints = critical,CA:TRUE
+# Python rejects a CA without this extension.
+keyUsage = keyCertSign,digitalSignature
 subjectKeyIdentifier = hash
 [server]
 subjectAltName = DNS:localhost,IP:127.0.0.1
