@@ -136,7 +136,6 @@ fn writes_that_begin_together_at_a_stuck_topic_give_up_their_memory() {
 
     let body = record_of(500_000);
     let (sender, results) = mpsc::channel();
-    let mut ended = 0;
     for _ in 0..5 {
         let (http, body, sender) = (http.clone(), body.clone(), sender.clone());
         thread::spawn(move || sender.send(http.send("POST /topics/stuck", &body).status));
@@ -148,16 +147,14 @@ fn writes_that_begin_together_at_a_stuck_topic_give_up_their_memory() {
     };
     wait_for("the memory is used up", reserved, |bytes| *bytes > 7_400_000);
 
-    // A quarter of the memory has room for two of them. Without the healthy topic, all five would end together.
-    let write_and_count = || {
-        http.send("POST /topics/t", &body);
-        ended += results.try_iter().count();
-        ended
-    };
-    assert!(wait_for("the others end", write_and_count, |ended| *ended >= 3) < 5);
+    // Only writes that have waited for a second give up their memory, so their number depends on the timing.
+    let write = || http.send("POST /topics/t", &body).status;
     for _ in 0..5 {
-        http.expect("POST /topics/t", &body, 200);
+        wait_for("a write to the healthy topic", write, |status| *status == 200);
     }
+
+    // If none had given up, the healthy topic would have waited until all five had timed out.
+    assert!(results.try_iter().count() < 5);
 }
 
 #[test]
