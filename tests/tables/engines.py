@@ -120,9 +120,10 @@ def trino(folder, settings, queries):
             TIMEOUT_S,
             every_s=0.5,
         )
+        # The node is listed a few seconds before it gets the splits of a table.
         await_state(
             "a node of Trino",
-            lambda: result("SELECT count(*) FROM system.runtime.nodes") == [[1]],
+            lambda: "NO_NODES_AVAILABLE" not in str(result(queries[0])),
             TIMEOUT_S,
             every_s=0.5,
         )
