@@ -256,12 +256,11 @@ def partitioned():
         ("identity", "integer", [-300, 1, 256, 70_000], as_avro("int", "long")),
         ("identity", "boolean", [False, False, True, True], as_json(bool)),
     ]:
-        # No filter has the first value, because DuckDB 1.5 computes the wrong day for a time before 1970.
         comparisons = ["="] if name == "boolean" else ["<", ">="]
         filters = [
             Filter("part", "IS NULL"),
             *(Filter("part", one, values[2]) for one in comparisons),
-            Filter("part", "=", values[1]),
+            *(Filter("part", "=", value) for value in values[:2]),
         ]
         history = History(f"{transform}.{name}", {"table.partition.by": f"{transform}(part)"}, filters)
 

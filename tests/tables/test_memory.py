@@ -49,7 +49,7 @@ def test_memory(tmp_path, rng):
                 query = f"SELECT count(*), sum(number), count(_kafka_error), count(DISTINCT hash(t)) FROM c.topics.{topic} t"
                 expect(
                     f"the totals of {topic}",
-                    reader.connection.sql(query).fetchone(),
+                    reader.connection.sql(query).fetchall()[0],
                     (len(numbers), sum(numbers), 0, len(numbers)),
                 )
             cluster.stop()

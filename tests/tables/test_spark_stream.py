@@ -45,10 +45,12 @@ def check_history(folder, cluster):
     last_commit = FIRST_COMMITS + LATER_COMMITS
     later = write(cluster, range(FIRST_COMMITS, last_commit))
     removed = [row for row in first + later if row[1] == "old"]
+    # A snapshot names the removed files of a region only while the table has other rows of that region.
+    later += write(cluster, [last_commit], old_age_ms=0)
     cluster.await_operation(TOPIC, "replace")
     cluster.run("topic", "alter", TOPIC, "-c", f"table.retention.ms={30 * DAY_MS}")
     cluster.await_table("the retention", TOPIC, lambda table: table["rows"] == len(first + later) - len(removed))
-    later += write(cluster, [last_commit], REGIONS[:-1])
+    later += write(cluster, [last_commit + 1], REGIONS[:-1])
 
     appends = {"table": TABLE, "columns": ["_kafka_offset", "region"], "options": {"start-snapshot-id": start}}
     changes = appends | {"table": f"{TABLE}.changes", "columns": ["_change_type", *appends["columns"]]}
@@ -90,7 +92,7 @@ def stream(checkpoint, options):
     return {"table": TABLE, "columns": ["_kafka_offset", "region"], "options": options, "checkpoint": str(checkpoint)}
 
 
-def write(cluster, commits, regions=REGIONS):
+def write(cluster, commits, regions=REGIONS, old_age_ms=100 * DAY_MS):
     """Returns the offset and the region of each record."""
     producer = records.producer(cluster)
     now_ms = int(time.time() * 1000)
@@ -98,7 +100,7 @@ def write(cluster, commits, regions=REGIONS):
     rows = []
     for commit in commits:
         for offset, region in enumerate(regions, commit * len(REGIONS)):
-            age_ms = 100 * DAY_MS if region == "old" else 0
+            age_ms = old_age_ms if region == "old" else 0
             producer.produce(TOPIC, json.dumps({"region": region}), timestamp=now_ms - age_ms)
             rows.append([offset, region])
 
