@@ -16,6 +16,8 @@ COMPACTION = {
     "delete.retention.ms": "100",
 }
 YEAR_MS = 365 * 86_400_000
+# A broker with ZooKeeper knows no topics for a moment after its start. librdkafka must not take them for deleted.
+PATIENT = {"topic.metadata.propagation.max.ms": 900_000}
 
 
 class Contents:
@@ -24,7 +26,8 @@ class Contents:
         clients.create_topics(source.bootstrap, UNCOMPACTED, 1)
         clients.create_topics(source.bootstrap, ["compacted"], 1, COMPACTION)
         self.writers = {
-            codec: records.producer(source, {"compression.type": codec, "batch.num.messages": 50}) for codec in CODECS
+            codec: records.producer(source, PATIENT | {"compression.type": codec, "batch.num.messages": 50})
+            for codec in CODECS
         }
         self.replace_teller()
         # Only the broker default of the source keeps these records.
@@ -34,7 +37,9 @@ class Contents:
         self.compact()
 
     def replace_teller(self):
-        self.teller = records.producer(self.source, {"transactional.id": "teller", "transaction.timeout.ms": 900_000})
+        self.teller = records.producer(
+            self.source, PATIENT | {"transactional.id": "teller", "transaction.timeout.ms": 900_000}
+        )
 
     def write(self, number):
         for codec, writer in self.writers.items():
