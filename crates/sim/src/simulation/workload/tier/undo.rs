@@ -199,6 +199,10 @@ impl Client {
                     has_begun |= state == RestoreTopicResponse::RUNNING;
                     missing = missing.or(planned);
                 }
+                // The cluster forgets a complete restore with the backup's history, which ends during a lost request.
+                Some((code, ..)) if has_begun && code == ErrorCode::ResourceNotFound.code() => {
+                    return missing;
+                }
                 Some(_) => refusals += 1,
                 None => {}
             }
