@@ -21,14 +21,20 @@ wait_for_pods() {
   local lowest_down=$((staying + 1))
   local progress_at=$SECONDS
   local down_at=$SECONDS
+  local up_at=$SECONDS
   while true; do
     look_at_pods
     [[ $blocking ]] || $MAY_BE_ROLLING || return 0
-    ((${#down[@]} < staying)) || return 0
 
-    if ((${#down[@]} == 0)); then
+    if ((${#down[@]} == staying)); then
+      # All pods also look down while the network or the DNS of a new job is not ready.
+      down_at=$SECONDS
+      ((SECONDS - up_at < QUIET_SECONDS)) || return 0
+    elif ((${#down[@]} == 0)); then
+      up_at=$SECONDS
       ((SECONDS - down_at < QUIET_SECONDS)) || return 0
     else
+      up_at=$SECONDS
       down_at=$SECONDS
       if ((down[0] < lowest_down)); then
         lowest_down=${down[0]}
