@@ -11,7 +11,7 @@ from harness.table_tools import READERS_PYTHON, install_libraries
 HERE = Path(__file__).resolve().parent
 # The folder of `tests/install`.
 SHARED = Path(os.environ.get("XDG_CACHE_HOME") or Path.home() / ".cache") / "chronik"
-# Iceberg has no libraries for a Spark after 4.1, and that release does not run on Java 25.
+# Iceberg has no libraries for a Spark after 4.1, whose streams cannot open their checkpoints on Java 25.
 SPARK_JAVA_HOME = SHARED / "java-21/lib/jvm"
 
 
