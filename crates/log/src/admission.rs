@@ -7,13 +7,15 @@
 //! - Requests of one class are served in order of arrival. Each class has a queue and a reserve:
 //!   operations that free space must not wait for client data, and neither must replicated data,
 //!   because in-sync sets would shrink.
+//! - While a log blocks the journal, the metadata log has no limit. Each remedy needs a registered node or a
+//!   change of the metadata.
 //! - Memory is counted by allocation: a small batch in a large buffer counts as the buffer.
 //!
 //! **Not here:** the calls of [`Admission::grant_waiting`], in `completions` and `flush`.
 
 use std::collections::VecDeque;
 use std::sync::Arc;
-use std::sync::atomic::{AtomicUsize, Ordering};
+use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering};
 
 use chronik_journal::{Journal, Reservation, ReserveError, WriteClass};
 use parking_lot::Mutex;
@@ -144,6 +146,8 @@ impl AdmissionState {
 pub(crate) struct Admission {
     journal: Journal,
     bytes_max: AtomicUsize,
+    /// Whether the last flush round has left a log that keeps the journal from reusing its files.
+    is_journal_blocked: AtomicBool,
     state: Mutex<AdmissionState>,
 }
 
@@ -157,7 +161,12 @@ pub(crate) enum AdmissionOutcome {
 
 impl Admission {
     pub(crate) fn new(journal: Journal, bytes_max: usize) -> Arc<Self> {
-        Arc::new(Self { journal, bytes_max: bytes_max.into(), state: Mutex::default() })
+        Arc::new(Self {
+            journal,
+            bytes_max: bytes_max.into(),
+            is_journal_blocked: AtomicBool::new(false),
+            state: Mutex::default(),
+        })
     }
 
     /// The limit of [`Admission::used`] for clients.
@@ -167,6 +176,10 @@ impl Admission {
 
     pub(crate) fn set_bytes_max(&self, bytes: usize) {
         self.bytes_max.store(bytes, Ordering::Relaxed);
+    }
+
+    pub(crate) fn set_journal_blocked(&self, is_blocked: bool) {
+        self.is_journal_blocked.store(is_blocked, Ordering::Relaxed);
     }
 
     /// Takes capacity for `bytes` from a permit. That of another volume is exchanged without a limit: the log has
@@ -326,7 +339,16 @@ impl Admission {
         if state.used.saturating_add(bytes) > bytes_max && state.used > self.bytes_max() / 4 {
             return Ok(None);
         }
-        let reservation = match self.journal.try_reserve_without_io(class, bytes) {
+
+        // Waiting cannot help in a blocked journal, and the quorum stops its node after a refused append.
+        let is_unlimited =
+            class == WriteClass::Metadata && self.is_journal_blocked.load(Ordering::Relaxed);
+        let reserved = if is_unlimited {
+            self.journal.reserve_for_reclaim(bytes)
+        } else {
+            self.journal.try_reserve_without_io(class, bytes)
+        };
+        let reservation = match reserved {
             Ok(reservation) => reservation,
             Err(ReserveError::JournalFull) => return Ok(None),
             Err(ReserveError::DiskFull) => return Err(AdmitError::DiskFull),

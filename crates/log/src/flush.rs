@@ -157,8 +157,8 @@ impl Volume {
         } else {
             self.shared.spread_flush(&mut report);
         }
+        self.shared.report_blocked_journal(&report);
         self.shared.admission.grant_waiting();
-        self.shared.notify_journal_blocked();
         report
     }
 
@@ -237,6 +237,18 @@ impl SharedVolume {
                 self.lock_and_flush(&selected, extent, report);
                 self.write_cached(FlushScope::Pressure, report);
             }
+        }
+    }
+
+    /// Finds out whether a log still keeps the journal from reusing its files after this round.
+    fn report_blocked_journal(&self, round: &FlushReport) {
+        let has_unopened_log = !self.logs_blocking_journal().is_empty();
+        let has_failed_log = !round.errors.is_empty() && self.journal_needs_flush();
+        self.admission.set_journal_blocked(has_unopened_log || has_failed_log);
+
+        // The broker opens or deletes such logs.
+        if has_unopened_log {
+            self.journal_blocked.notify_one();
         }
     }
 

@@ -147,15 +147,19 @@ impl SharedVolume {
                 Ok(()) => written.push((plan, done)),
                 Err(error) => {
                     log.abort_flush(&done);
+                    // Each group of a filling journal starts a round, so known damage would flood the log.
+                    let is_known = log.lock().is_unflushable();
                     // The metadata log has no repair that would end the refusal of appends.
                     if log.class != WriteClass::Metadata && error.is_of_read() {
                         log.suspect_after_flush(&error);
                     }
                     log.journal_withheld();
-                    tracing::warn!(
-                        topic = log.topic(), %error,
-                        "failed to flush a log; the next round retries it"
-                    );
+                    if !is_known {
+                        tracing::warn!(
+                            topic = log.topic(), %error,
+                            "failed to flush a log; the next round retries it"
+                        );
+                    }
                     report.errors.push(error.into());
                 }
             }

@@ -49,11 +49,4 @@ impl SharedVolume {
         blocking.sort_unstable();
         blocking
     }
-
-    /// Notifies the broker if unopened logs block the journal.
-    pub(crate) fn notify_journal_blocked(&self) {
-        if !self.logs_blocking_journal().is_empty() {
-            self.journal_blocked.notify_one();
-        }
-    }
 }

@@ -18,7 +18,7 @@ use crate::{
 
 /// The highest offset that was reported as durable.
 #[derive(Default)]
-struct TestListener(AtomicI64);
+pub(super) struct TestListener(AtomicI64);
 
 impl LogListener for TestListener {
     fn on_durable(&self, durable_end: Offset) {
