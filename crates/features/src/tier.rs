@@ -5,7 +5,7 @@
 //! | each partition leader | uploads, retention; checks and repairs; the load of a backup | `leader`, `upload`, `commits`; `verify`, `repair`; `load` |
 //! | each replica | reads below its local start | `cache`, `lookup` |
 //! | each broker | the check that this cluster owns its ID in the store | `catalogs` |
-//! | the active broker with the lowest ID | catalogs, all deletions; the topics of a restore | `catalogs`, `collector`; `restore` |
+//! | the active broker with the lowest ID | catalogs, all deletions; the topics of a restore | `catalogs`, `collector`, `abandoned`; `restore` |
 //! | each leader and each coordinator | what the deletion of a topic saves; the groups of a restored topic | `closing`; `positions` |
 //!
 //! **Invariants**
@@ -15,6 +15,7 @@
 //!
 //! **Not here:** requests (`store`), formats and decisions (`chronik-tier`), the fencing of pointers (`chronik-controller`).
 
+mod abandoned;
 pub mod api;
 mod backup_check;
 pub(crate) mod cache;
@@ -55,6 +56,7 @@ use chronik_config_keys::TopicConfig;
 use chronik_controller::{AlterTier, ApiError, Request, Response, TierChange, is_internal};
 use chronik_coordinator_runtime::Coordinators;
 use chronik_core::Core;
+use chronik_core::control::kind;
 use chronik_core::controller::code_of;
 use chronik_core::event::{Event, Severity};
 use chronik_core::feature::{Feature, Integrity};
@@ -64,6 +66,7 @@ use chronik_core::problem::{Kind, Problem};
 use chronik_core::tasks::led_partitions::{self, LedPartitions};
 use chronik_metadata::record::TierKind;
 use chronik_metadata::{MetadataDelta, MetadataImage, Topic};
+use chronik_peer::Message;
 use chronik_tier::{Cause, Sizes};
 use chronik_types::{ErrorCode, Monotonic, Offset, TopicPartition};
 use futures_util::future::BoxFuture;
@@ -71,6 +74,7 @@ use parking_lot::Mutex;
 use prometheus_client::encoding::DescriptorEncoder;
 use tokio::sync::Semaphore;
 
+use self::abandoned::AbandonedUploads;
 use self::cache::Cache;
 use self::commits::Commits;
 use self::leader::LeaderTier;
@@ -130,6 +134,7 @@ pub struct Tier {
     /// The result of [`Store::is_owner`] in the last tick. It visits all catalogs, which is too
     /// much for each partition.
     was_owner: AtomicBool,
+    abandoned: AbandonedUploads,
     restore_failure: Mutex<Option<Cause>>,
     restore_checks: RestoreChecks,
     /// The number of requests to upload without waiting for the interval.
@@ -161,6 +166,7 @@ impl Tier {
             led: LedPartitions::default(),
             scanned_at: Mutex::default(),
             was_owner: AtomicBool::default(),
+            abandoned: AbandonedUploads::default(),
             restore_failure: Mutex::default(),
             restore_checks: RestoreChecks::default(),
             upload_requests: AtomicU64::new(0),
@@ -253,6 +259,14 @@ pub async fn send(tier: &Tier, change: TierChange) -> Result<(), ApiError> {
 impl Feature for Tier {
     fn run(self: Arc<Self>) -> BoxFuture<'static, ()> {
         Box::pin(run(self))
+    }
+
+    fn message_kinds(&self) -> &'static [u16] {
+        &[kind::ABANDONED_UPLOADS]
+    }
+
+    fn handle<'a>(&'a self, message: &'a Message) -> BoxFuture<'a, Option<Message>> {
+        Box::pin(async { abandoned::handle(self, message) })
     }
 
     fn set_topic_mode(

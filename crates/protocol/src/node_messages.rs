@@ -170,6 +170,10 @@ kinds! {
         CALLER_BYTES = 0x02C2,
         /// A `RemoteCaller`: opens a stream to the HTTP proxy of the node, from protocol version 13 on.
         OPEN_PROXY_CALLER = 0x02C3,
+        /// A list of partitions with tier objects that no pointer has added, from protocol version 14 on.
+        ABANDONED_UPLOADS = 0x02D0,
+        /// The response, without content.
+        ABANDONED_UPLOADS_NOTED = 0x02D1,
     }
 
     /// Messages between the leader and the followers of a partition: `0x03xx`.

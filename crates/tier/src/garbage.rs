@@ -99,6 +99,15 @@ impl Sweep {
             _ => Ok(name),
         }
     }
+
+    /// The partition of a listed object that its next pointer could still add. The upload is running, or it was
+    /// abandoned. Such an object becomes a candidate only after that generation.
+    #[must_use]
+    pub fn uncommitted(&self, current: &MetadataImage, listed: &str) -> Option<TopicPartition> {
+        let name = ObjectName::parse(self.cluster, listed)?;
+        let generation = current.pointer(name.tp).map_or(0, |pointer| pointer.generation);
+        (generation.checked_add(1) == Some(name.generation)).then_some(name.tp)
+    }
 }
 
 /// The topics whose objects can also belong to another topic, through a restore.

@@ -180,6 +180,11 @@ fn all(g: impl Fn() -> Samples, version: u32) -> Vec<Sample> {
         all.extend(incomplete_leader_samples(version));
         all.extend(jobs::samples(version));
 
+        let topic_id = chronik_types::TopicId(chronik_types::Uuid([7; 16]));
+        let abandoned = vec![chronik_types::TopicPartition { topic_id, partition: 3 }];
+        all.push(sample(kind::ABANDONED_UPLOADS, "", &abandoned, version));
+        all.push(sample(kind::ABANDONED_UPLOADS_NOTED, "", &(), version));
+
         let mut latency = samples::latency(&mut g());
         latency.disks.iter_mut().for_each(|disk| disk.needs_journal_volume = true);
         all.push(sample(kind::LATENCY, "saturated disk", &latency, version));

@@ -7,13 +7,14 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use chronik_controller::{
-    FeatureUpdate, RECORD_VERSION, RECOVERY_LEVEL, Request, TIER_LEVEL, UpdateFeatures,
+    FeatureUpdate, RECORD_VERSION, RECOVERY_LEVEL, RELEASE_14_LEVEL, Request, TIER_LEVEL,
+    UpdateFeatures,
 };
 use chronik_env::store::{SimStore, StoreErrorKind, StoreFaults};
 use chronik_features::store::{Operation, StoreLimits, StoreOptions};
 use chronik_features::tier::{TierOptions, catalogs, report};
 use chronik_metadata::record::{
-    Change, TakenOver, TierCatalog, TierPointer, TierRestore, TierState,
+    Change, TakenOver, TierCatalog, TierObject, TierPointer, TierRestore, TierState,
 };
 use chronik_protocol::batch::{
     BatchBuilder, EndTransactionMarker, TransactionResult, batches, end_transaction_marker,
@@ -26,7 +27,7 @@ use chronik_tier::{CauseKind, names};
 use chronik_types::{ErrorCode, Offset, ProducerEpoch, ProducerId, Timestamp, TopicPartition};
 
 use crate::testing::{
-    Cluster, append_together, batch, content, eventually, replicated, send, wait_for,
+    Cluster, append, append_together, batch, content, eventually, replicated, send, wait_for,
 };
 
 const OFTEN: Duration = Duration::from_millis(10);
@@ -385,6 +386,39 @@ pub(crate) async fn the_collector_deletes_only_what_the_base_proves_to_be_garbag
     );
     test.cluster.delete_topic("t");
     eventually("no objects", || test.objects().is_empty()).await;
+    test.cluster.stop().await;
+}
+
+#[tokio::test]
+async fn the_objects_of_an_abandoned_upload_are_deleted_without_a_later_upload() {
+    let test = Test::at_level(RELEASE_14_LEVEL, &[1, 2], 5 * OFTEN, &[]).await;
+    let end = test.upload().await;
+    test.collect().await;
+    let uploaded = test.pointer();
+    let kept = test.objects();
+
+    // Node 1 collects. The other partitions have no records and no pointer, and node 2 leads them.
+    let topic = |name, configs| TopicPartition {
+        topic_id: test.cluster.create_topic_with(name, 1, &[2, 1], configs),
+        partition: 0,
+    };
+    let empty = topic("empty", &[]);
+    let disabled = topic("disabled", &[("remote.storage.enable", "false")]);
+    for (tp, generation) in [(test.tp, uploaded.generation + 1), (empty, 1), (disabled, 1)] {
+        let object = TierObject { generation, random: 7, ..uploaded.newest.unwrap() };
+        test.store.insert(&names::object(tp, &object), "records".into());
+    }
+
+    eventually("the deletion", || test.objects() == kept).await;
+    assert_eq!(TierPointer { generation: uploaded.generation, ..test.pointer() }, uploaded);
+    test.consume(1, 0, end).await;
+
+    let leader = test.cluster.broker(2);
+    append(leader, empty, "the first record").unwrap();
+    eventually("a later upload", || {
+        test.cluster.controller.image().pointer(empty).is_some_and(|pointer| pointer.end == 1)
+    })
+    .await;
     test.cluster.stop().await;
 }
 

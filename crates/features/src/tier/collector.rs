@@ -5,6 +5,7 @@
 //!
 //! **Not here:** the decisions ([`chronik_tier::garbage`]).
 
+use std::collections::BTreeSet;
 use std::time::Duration;
 
 use chronik_controller::{TierChange, check_undo_level};
@@ -17,7 +18,7 @@ use chronik_tier::garbage::{Reachable, Sharing, Sweep};
 use chronik_tier::{Cause, CauseKind, names};
 use chronik_types::{TopicPartition, Uuid};
 
-use super::{catalogs, takeover, verify};
+use super::{abandoned, catalogs, takeover, verify};
 use crate::mutations;
 use crate::store::Operation;
 use crate::tier::Tier;
@@ -136,7 +137,8 @@ async fn delete_catalogs(tier: &Tier, sweep: Sweep, listed: &[TierCatalog]) -> R
     tier.store.delete_as_owner(&tier.core, &names).await
 }
 
-/// Deletes the objects that `base` does not reach, and that no later pointer can add.
+/// Deletes the objects that `base` does not reach, and that no later pointer can add. Reports those that the next
+/// pointer could add.
 async fn delete_objects(
     tier: &Tier,
     sweep: Sweep,
@@ -149,15 +151,20 @@ async fn delete_objects(
     // The objects of a partition follow each other in the listing.
     let mut folder_tp = None;
     let mut readers: Vec<Reachable> = Vec::new();
+    let mut uncommitted = BTreeSet::new();
     loop {
         let page = store
             .list(&folder, token.as_deref())
             .await
             .map_err(|error| store.cause(Operation::List, &error))?;
 
+        let current = tier.core.image();
         let mut garbage = Vec::new();
         for full_name in page.names {
-            let Ok(name) = sweep.candidate(base, &full_name) else { continue };
+            let Ok(name) = sweep.candidate(base, &full_name) else {
+                uncommitted.extend(sweep.uncommitted(&current, &full_name));
+                continue;
+            };
             if sharing.check(&name).is_err() {
                 continue;
             }
@@ -176,9 +183,12 @@ async fn delete_objects(
 
         token = page.next;
         if token.is_none() {
-            return Ok(());
+            break;
         }
     }
+
+    abandoned::report(tier, uncommitted).await;
+    Ok(())
 }
 
 /// Reads the lists of a partition in the base, up to the first failure.

@@ -21,7 +21,7 @@ use parking_lot::Mutex;
 use tokio::sync::OwnedSemaphorePermit;
 
 use super::error::RoundError;
-use super::{erasure, load, repair, retention, upload, verify};
+use super::{abandoned, erasure, load, repair, retention, upload, verify};
 use crate::store::Operation;
 use crate::tier::Tier;
 use crate::tier::partition::{TierSettings, pointer_of};
@@ -67,6 +67,8 @@ pub(super) struct LeaderTierState {
 enum Round {
     /// The part of a restore that concerns this partition.
     Load(Arc<TierPointer>),
+    /// Leaves the objects of an abandoned upload to the collector.
+    SkipGeneration,
     Maintain(Maintenance),
 }
 
@@ -119,6 +121,7 @@ impl PartitionTask for Tier {
                     && partition.log.end() > Offset::ZERO)
         });
         let mut selected: Vec<_> = open.iter().map(|partition| partition.tp).collect();
+        selected.extend(self.abandoned.led_by(image, core.options.node_id));
 
         let is_scan_due = scanned_at.is_none_or(|at| now.since(at) >= core.options.retention_check);
         // The partitions of a restored topic can need a load, and no client opens them before it.
@@ -232,6 +235,10 @@ fn next_round(tier: &Tier, led: &LeaderTier) -> Option<Round> {
         return pointer.filter(|pointer| pointer.is_restoring).map(Round::Load);
     }
 
+    if is_owner && tier.abandoned.contains(partition.tp) {
+        return Some(Round::SkipGeneration);
+    }
+
     let has_new_start = has_unapplied_start(partition);
     let leaves_tier = settings.is_leaving && partition.older_offsets().is_some();
     let retains = now >= state.retention_at || has_new_start || leaves_tier;
@@ -267,6 +274,7 @@ async fn run_round(tier: &Arc<Tier>, led: &LeaderTier, round: Round) -> Result<(
     let _round = led.round.lock().await;
     match round {
         Round::Load(pointer) => load::run(tier, led, &pointer).await,
+        Round::SkipGeneration => abandoned::skip_generation(tier, &led.partition).await,
         Round::Maintain(due) => maintain(tier, led, due).await,
     }
 }
