@@ -84,6 +84,20 @@ def producer_continues_after_all_expired(writer: Writer) -> None:
     writer.put("c", day(1), producer)
 
 
+def start_inside_an_aborted_transaction(writer: Writer) -> None:
+    """The first record belongs to a second aborted transaction, which kafkajs must know of first."""
+    writer.create({})
+    earlier = writer.producer(Kind.TRANSACTIONAL)
+    later = writer.producer(Kind.TRANSACTIONAL)
+    writer.put("a", day(1), earlier)
+    writer.put("b", day(1), later)
+    writer.put("c", day(1), earlier)
+    writer.end_transaction(later, commit=False)
+    writer.end_transaction(earlier, commit=False)
+    writer.put("d", day(1))
+    writer.partition.trim(1)
+
+
 def expiry_without_timestamps(writer: Writer) -> None:
     writer.create({})
     writer.put("a b", NO_TIMESTAMP)
@@ -102,6 +116,7 @@ HISTORIES = [
     open_transaction_after_removed_records,
     trim_inside_a_batch,
     trim_inside_transactions,
+    start_inside_an_aborted_transaction,
     compaction_after_trimmed_abort,
     producer_continues_after_all_expired,
     expiry_without_timestamps,

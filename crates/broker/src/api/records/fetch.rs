@@ -6,6 +6,7 @@
 //!
 //! **Not here:** the partitions of an incremental request (`fetch_sessions.rs`).
 
+mod aborted_order;
 mod empty_batches;
 mod response;
 
@@ -470,6 +471,7 @@ async fn read_batches(
         let is_last = fetched.chunks.is_empty() || fetched.next_offset >= limit.end;
         if is_last || fetched.has_records() || remote_reads == REMOTE_READS_MAX {
             empty_batches::remove(&mut fetched);
+            aborted_order::sort(&mut fetched);
             return Ok(Some(fetched));
         }
         at = fetched.next_offset;

@@ -30,7 +30,7 @@ pub(super) fn remove(fetched: &mut FetchedBatches) {
     remove_aborted_without_records(fetched);
 }
 
-fn headers(chunks: &[Bytes]) -> impl Iterator<Item = BatchHeader> {
+pub(super) fn headers(chunks: &[Bytes]) -> impl Iterator<Item = BatchHeader> {
     chunks.iter().flat_map(|chunk| batches(chunk)).flatten().map(|(header, _)| header)
 }
 
@@ -53,7 +53,7 @@ fn add_runs_with_records(chunk: &Bytes, runs: &mut Vec<Bytes>) {
     }
 }
 
-/// kafkajs takes one aborted transaction from the list for each record. One without records would delay the others.
+/// A transaction without records can also lack its marker. A client would then skip the next one of its producer.
 fn remove_aborted_without_records(fetched: &mut FetchedBatches) {
     if fetched.aborted.is_empty() {
         return;
