@@ -38,6 +38,7 @@ class SeededHistory:
         self.keys: list[bytes | None] = [b"key-%d" % number for number in range(self.random.choice([3, 10, 40]))]
         self.today = self.random.choice([-1000, 10])
         self.trims = False
+        self.compacts = False
         self.start = 0
 
     def some(self, choices: list[T]) -> list[T]:
@@ -103,10 +104,17 @@ class SeededHistory:
             if self.chance(0.2):
                 self.today += 1
             if self.chance(0.05) and self.trims:
-                self.start = self.random.randint(self.start, (self.start + self.writer.end) // 2)
-                self.writer.partition.trim(self.start)
+                self.trim()
             if self.chance(0.08) and len(self.writer.partition.cluster.brokers) > 1:
                 self.writer.partition.change_leader()
+
+    def trim(self) -> None:
+        # A trim behind the flushed records ends their segment. The next one could then begin without a timestamp, and
+        # would not roll for a compaction.
+        if self.compacts:
+            self.writer.flush()
+        self.start = self.random.randint(self.start, (self.start + self.writer.end) // 2)
+        self.writer.partition.trim(self.start)
 
     def end_transactions(self) -> None:
         for producer in self.writer.producers:
@@ -147,6 +155,7 @@ class SeededHistory:
 
     def compacted(self, settings: Settings | None = None) -> None:
         self.trims = self.chance(0.4)
+        self.compacts = True
         self.begin({"cleanup.policy": "compact,delete" if self.trims else "compact"} | (settings or {}))
         self.steps(self.kinds)
         self.compact()

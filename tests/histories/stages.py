@@ -21,6 +21,7 @@ from partition import (
     POLL_S,
     TIMEOUT_MS,
     TIMEOUT_S,
+    Bounds,
     Isolation,
     Partition,
     Settings,
@@ -155,8 +156,10 @@ class Run:
                 "Kafka's bounds", lambda: partition.bounds() == self.expected[partition.topic].bounds, TIMEOUT_S, POLL_S
             )
 
-    def compare(self, place: str, cluster: Cluster, prepare: Callable[[Partition], None]) -> dict[str, Contents]:
-        """Returns the logs that could be read."""
+    def compare(
+        self, place: str, cluster: Cluster, prepare: Callable[[Partition], None], topics: list[str] | None = None
+    ) -> dict[str, Contents]:
+        """Compares the topics, by default all. Returns the logs that could be read."""
         logs = {}
 
         def compare_one(partition: Partition) -> None:
@@ -170,7 +173,7 @@ class Run:
                 for check in comparison.CHECKS:
                     self.results.attempt(topic, f"{place}, {check.__name__}", partial(check, ours, kafka))
 
-        self.for_each(place, sorted(self.expected), cluster, compare_one)
+        self.for_each(place, sorted(self.expected if topics is None else topics), cluster, compare_one)
         return logs
 
     def read(self, place: str, cluster: Cluster, logs: dict[str, Contents]) -> None:
@@ -188,8 +191,14 @@ class Run:
             copy.start()
             copy.run("mirror", "create", "source", "--from", source.bootstrap)
 
-            self.read(place, copy, self.compare(place, copy, self.await_bounds))
+            topics = [topic for topic, log in self.expected.items() if not may_lack_transaction_start(log.bounds)]
+            self.read(place, copy, self.compare(place, copy, self.await_bounds, topics))
             self.results.attempt(LOG_OUTPUT, place, partial(check_log_output, copy))
+
+
+def may_lack_transaction_start(bounds: Bounds) -> bool:
+    """After a trim into an open transaction, a copy knows only its remaining records, and has a later stable end."""
+    return 0 < bounds.start == bounds.stable_end < bounds.end
 
 
 def end_compaction(partition: Partition) -> None:
