@@ -89,8 +89,8 @@ impl Journal {
         *current = format.max(*current);
     }
 
-    /// Reserves space for a flush record or a drop. A full journal accepts these records, because
-    /// they free its files.
+    /// Reserves space for a flush record, a drop, or a record that must precede them. A full journal
+    /// accepts these records, because they free its files.
     ///
     /// # Errors
     ///

@@ -17,8 +17,8 @@ const OVERHEAD_BYTES: u64 = 512;
 /// All classes except `Client` and `Bulk` can use the reserve of the journal.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub enum WriteClass {
-    /// The metadata log, flush records and drops. Drained first; refused only when `reserve_bytes`
-    /// beyond `max_bytes` are in use.
+    /// The metadata log, flush records and drops. Drained first. Its limit is `reserve_bytes`
+    /// beyond `max_bytes`.
     Metadata,
     /// Internal topics.
     Internal,
@@ -94,8 +94,8 @@ impl JournalShared {
         self.reserve(bytes, |queue, cost| self.check_capacity(class, queue, cost))
     }
 
-    /// Reserves without a limit, because records that free files must fit in a full journal. Their
-    /// number is bounded by the data that was admitted before.
+    /// Reserves without a limit, because records that free files must fit in a full journal. The
+    /// caller limits their number.
     pub fn reserve_for_reclaim(
         self: &Arc<Self>,
         bytes: usize,

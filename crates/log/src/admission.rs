@@ -178,6 +178,10 @@ impl Admission {
         self.bytes_max.store(bytes, Ordering::Relaxed);
     }
 
+    pub(crate) fn is_journal_blocked(&self) -> bool {
+        self.is_journal_blocked.load(Ordering::Relaxed)
+    }
+
     pub(crate) fn set_journal_blocked(&self, is_blocked: bool) {
         self.is_journal_blocked.store(is_blocked, Ordering::Relaxed);
     }
@@ -328,7 +332,7 @@ impl Admission {
         bytes: usize,
     ) -> Result<Option<AppendPermit>, AdmitError> {
         // Flushes stop at a quarter of the limit, so a request of any size is admitted from there on. The
-        // metadata log and internal topics are limited by their journal reserve.
+        // metadata log and internal topics are limited only by the journal.
         let bytes_max = match class {
             WriteClass::Bulk if !state.clients.is_empty() => return Ok(None),
             WriteClass::Bulk => self.bytes_max() / 4 * 3,
@@ -341,8 +345,7 @@ impl Admission {
         }
 
         // Waiting cannot help in a blocked journal, and the quorum stops its node after a refused append.
-        let is_unlimited =
-            class == WriteClass::Metadata && self.is_journal_blocked.load(Ordering::Relaxed);
+        let is_unlimited = class == WriteClass::Metadata && self.is_journal_blocked();
         let reserved = if is_unlimited {
             self.journal.reserve_for_reclaim(bytes)
         } else {

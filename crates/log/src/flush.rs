@@ -240,18 +240,6 @@ impl SharedVolume {
         }
     }
 
-    /// Finds out whether a log still keeps the journal from reusing its files after this round.
-    fn report_blocked_journal(&self, round: &FlushReport) {
-        let has_unopened_log = !self.logs_blocking_journal().is_empty();
-        let has_failed_log = !round.errors.is_empty() && self.journal_needs_flush();
-        self.admission.set_journal_blocked(has_unopened_log || has_failed_log);
-
-        // The broker opens or deletes such logs.
-        if has_unopened_log {
-            self.journal_blocked.notify_one();
-        }
-    }
-
     /// Waits for other work on the files of these logs, and flushes them.
     pub(crate) fn lock_and_flush(
         self: &Arc<Self>,
@@ -311,13 +299,13 @@ impl SharedVolume {
     }
 
     /// Whether a record keeps the journal above half of its size. The file that is being written does not count.
-    fn is_in_excess_file(&self, lsn: Lsn) -> bool {
+    pub(crate) fn is_in_excess_file(&self, lsn: Lsn) -> bool {
         lsn.file < self.current_file()
             && self.journal.last_excess_file().is_some_and(|last| lsn.file <= last)
     }
 
     /// Whether a flush would free journal files that are needed.
-    fn journal_needs_flush(&self) -> bool {
+    pub(crate) fn journal_needs_flush(&self) -> bool {
         self.dirty.oldest_lsn().is_some_and(|oldest| self.is_in_excess_file(oldest))
     }
 

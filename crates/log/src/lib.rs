@@ -25,6 +25,7 @@ mod aborted;
 mod admission;
 mod append;
 mod backpressure;
+mod blocked_journal;
 mod cache;
 mod checkpoint;
 mod cleanup_failures;

@@ -15,6 +15,7 @@
 
 pub mod announcement;
 mod balance;
+pub mod blocked_journal;
 mod clocks;
 pub mod diagnosis;
 pub mod kinds;

@@ -11,9 +11,12 @@ use std::time::Duration;
 
 use chronik_controller::{AlterPartitionReassignments, ReassignPartition, Request};
 use chronik_core::feature::Feature;
+use chronik_core::problem::Problem;
 use chronik_env::Disk as _;
 use chronik_log::{AdmitError, AppendOrigin};
 use chronik_monitoring::metrics::register_collectors;
+use chronik_monitoring::problems::blocked_journal;
+use chronik_monitoring::problems::kinds::{DISK_STALLED, JOURNAL_BLOCKED};
 use chronik_types::{BrokerId, Offset, TopicId, TopicPartition};
 use prometheus_client::encoding::text::encode;
 use prometheus_client::registry::Registry;
@@ -156,6 +159,43 @@ async fn reassigning_a_damaged_replica_frees_the_journal_and_restores_the_replic
     let log = |id| cluster.broker(id).storage.log(idle).expect("log exists");
     assert_eq!(log(1).end(), Offset(2));
     assert!(content(&log(1)) == content(&log(2)), "replicas have the same records");
+    cluster.stop().await;
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_damaged_segment_that_blocks_the_journal_is_named_instead_of_the_disk() {
+    let mut cluster = Cluster::with_journal(1, REPLICA_LAG_TIME_MAX, JOURNAL_BYTES).await;
+    let [idle, busy] = with_idle_topic(&mut cluster, &[1], |_| {}).await;
+    // These records are too many for a copy within the journal.
+    for end in 3..=50 {
+        append(cluster.broker(1), idle, &"x".repeat(2_000)).unwrap();
+        replicated(cluster.broker(1), idle, Offset(end)).await;
+    }
+    cluster.power_cut(1).await;
+    let segment = Path::new("/data/idle-0/00000000000000000000.log");
+    let bytes = cluster.disk(1).read(segment, 1 << 20).unwrap().len();
+    cluster.disk(1).write_atomically(segment, &vec![0; bytes]).unwrap();
+    cluster.start_node(1).await;
+
+    let broker = Arc::clone(cluster.broker(1));
+    let stall = Problem::of_node(&DISK_STALLED, BrokerId(1), "The disk is stalled.".to_owned());
+    let explain =
+        || blocked_journal::explain_stall(&broker, broker.storage.primary(), stall.clone());
+    assert_eq!((blocked_journal::problem(&broker), explain()), (None, stall.clone()));
+
+    let full = write(&cluster, busy, 3, Duration::from_secs(1)).await;
+    assert_eq!(full, Err(AdmitError::TimedOut));
+    eventually("the problem", || blocked_journal::problem(&broker).is_some()).await;
+    let problem = blocked_journal::problem(&broker).unwrap();
+    assert!(problem.is(&JOURNAL_BLOCKED) && problem.text.contains("idle-0"), "{problem:?}");
+    assert_eq!(explain().text, "Node 1 cannot flush its damaged replica of idle-0.");
+    assert_eq!(explain().command.as_deref(), Some("chronik partition repair idle:0"));
+
+    broker.features.repairs.skip(idle, Offset(0)..Offset(1));
+    write(&cluster, busy, 3, Duration::from_secs(20)).await.expect("append capacity");
+    assert_eq!(blocked_journal::problem(&broker), None);
+    assert_eq!(broker.storage.log(idle).unwrap().end(), Offset(50));
+    drop(broker);
     cluster.stop().await;
 }
 

@@ -31,7 +31,7 @@ pub async fn watch_flush(storage: Volume) {
                 unflushed_bytes = stats.unflushed_bytes,
                 journal_used_bytes = stats.journal.used_bytes,
                 "flush makes no progress, and appends time out when memory or the journal is full; \
-                 check the disk for errors, latency and free space, and restart the broker if it persists"
+                 follow the remedy that `chronik cluster health` shows"
             );
         }
     }

@@ -2,7 +2,8 @@
 //!
 //! The collector keeps an object until its generation has passed, which usually happens with the next upload. No upload
 //! follows if the records are lost or uploads are turned off. So the collector reports such objects to the leader of
-//! their partition, which commits the same pointer as the next generation.
+//! their partition, which commits the same pointer as the next generation. The collector cannot tell them from the
+//! objects of a running upload, which therefore cause one needless but harmless commit.
 //!
 //! **Invariant:** the leader does this in a round of its own, so that it never rejects an upload that is running.
 

@@ -3,7 +3,6 @@
 use std::collections::BTreeSet;
 use std::ops::Range;
 use std::path::Path;
-use std::sync::atomic::Ordering;
 
 use chronik_controller::{OverriddenSetting, StoredIn, overridden_settings};
 use chronik_core::controller::auto_create;
@@ -17,10 +16,10 @@ use chronik_types::{BrokerId, Timestamp, TopicPartition};
 use super::kinds::{
     BROKERS_MISSING, CERTIFICATE_EXPIRED, CERTIFICATE_EXPIRING, CLEANUP_FAILING, CLEANUP_PAUSED,
     DIRECTORY_OFFLINE, DISK_FULL, DISK_NEARLY_FULL, DISK_STALLED, FILE_LIMIT, FOREIGN_METADATA,
-    HANGING_TRANSACTION, JOURNAL_BLOCKED, OVERRIDDEN_SETTING, REPLICAS_AWAITED, REPLICAS_DIVERGED,
-    STRAY_LOGS, UNSUPPORTED_CLIENT, VOTER_ABSTAINS,
+    HANGING_TRANSACTION, OVERRIDDEN_SETTING, REPLICAS_AWAITED, REPLICAS_DIVERGED, STRAY_LOGS,
+    UNSUPPORTED_CLIENT, VOTER_ABSTAINS,
 };
-use super::{slow_disk, topic_case, voters};
+use super::{blocked_journal, slow_disk, topic_case, voters};
 use crate::Monitoring;
 
 /// Less free space is little for any node.
@@ -55,7 +54,7 @@ pub(super) fn known(monitoring: &Monitoring) -> Vec<Problem> {
 /// The other faults. Called every few seconds, on a thread that can block.
 pub(super) fn measured(monitoring: &Monitoring) -> Vec<Problem> {
     let mut faults = disk_space(monitoring);
-    faults.extend(blocked_journal(monitoring));
+    faults.extend(blocked_journal::problem(&monitoring.core));
     faults.extend(failing_cleanup(monitoring));
     faults.extend(topic_case::conflict(&monitoring.core));
     faults.extend(paused_cleanup(monitoring));
@@ -186,7 +185,12 @@ fn stalled_disk(monitoring: &Monitoring) -> Option<Problem> {
 
     let waited = i64::try_from(health.waited.as_millis()).unwrap_or(0);
     let since = Timestamp(clock.wall().0.saturating_sub(waited));
-    Some(Problem::of_node(&DISK_STALLED, node, text).since(since))
+    let problem = Problem::of_node(&DISK_STALLED, node, text).since(since);
+    Some(blocked_journal::explain_stall(
+        &monitoring.core,
+        monitoring.core.storage.primary(),
+        problem,
+    ))
 }
 
 /// The volumes other than the primary one that have failed or are stalled.
@@ -232,11 +236,9 @@ fn offline_directories(monitoring: &Monitoring) -> Vec<Problem> {
                     .and_then(|(_, error)| error);
                 let error = error.map(|error| format!(": {error}")).unwrap_or_default();
                 let only = only_replicas(monitoring, volume).unwrap_or_default();
-                with_last_resort(
-                    &DISK_STALLED,
-                    &dir,
-                    &format!("does not complete writes{error}{only}"),
-                )
+                let what = format!("does not complete writes{error}{only}");
+                let stall = with_last_resort(&DISK_STALLED, &dir, &what);
+                blocked_journal::explain_stall(core, volume, stall)
             }
         });
     }
@@ -385,19 +387,6 @@ fn overridden(setting: &OverriddenSetting) -> Problem {
     let problem =
         Problem::new(&OVERRIDDEN_SETTING, text).subject(format_args!("{owner}/{key}={configured}"));
     Problem { command: Some(command), ..problem }
-}
-
-fn blocked_journal(monitoring: &Monitoring) -> Option<Problem> {
-    let node = monitoring.core.options.node_id;
-    let count = monitoring.core.storage.logs_blocking_journal().len();
-    if count == 0 || !monitoring.core.has_unopenable_logs.load(Ordering::Relaxed) {
-        return None;
-    }
-
-    let logs =
-        by_count(count, "log that cannot be opened keeps", "logs that cannot be opened keep");
-    let text = format!("{count} {logs} the journal of node {node} from shrinking.");
-    Some(Problem::of_node(&JOURNAL_BLOCKED, node, text))
 }
 
 /// The problem has the error of the oldest failure.
