@@ -345,9 +345,10 @@ def test_a_damaged_journal_stops_the_start(workspace):
         s.stop_workload()
         s.broker.kill()
         files = [(*groups(path), path) for path in data.rglob("*.journal")]
-        require(files, f"no journal file below {data}")
-        _, found, path = max(files, key=lambda file: file[0] if file[1] else -1)
-        require(len(found) > 10, f"{path} has only {len(found)} groups")
+        # The newest file can have begun just before the kill.
+        filled = [file for file in files if len(file[1]) > 10]
+        require(filled, f"no journal file below {data} has more than 10 groups")
+        _, found, path = max(filled)
         position, size = found[len(found) // 2]
         flip(path, position + size // 2)
         for _ in range(2):  # The first start must not have changed the damaged journal.

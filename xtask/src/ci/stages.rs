@@ -185,7 +185,7 @@ pub const SOAK: &[Stage] = &[
     ),
     campaign("upgrade", 60, "tests/upgrade/run").needs(&["clients"]),
     campaign("chaos-full", 180, "tests/chaos/run --long")
-        .needs(&["programs", "clients"])
+        .needs(&["programs", "clients", "xfs"])
         .privileged(),
     campaign("outages-full", 90, "tests/chaos/outages.py --long")
         .needs(&["programs", "clients", "promtool"])
