@@ -13,6 +13,7 @@ import mirror
 import tier
 from acknowledged import Acknowledged
 from harness import await_state
+from harness.paths import program_under_test
 from kafka import errors
 from release_cluster import POLL_S, TIMEOUT_S, ReleaseCluster
 from writer import COMPACTED, TransactionWriter, Writer
@@ -35,6 +36,8 @@ class Load:
 
     def __init__(self, cluster: ReleaseCluster, source: ReleaseCluster, state: Acknowledged) -> None:
         self.cluster, self.state = cluster, state
+        # Whether a node ran that release when the current round of admin requests began.
+        self.has_previous_release = True
         self.next_node = itertools.cycle(cluster.brokers)
         for topic, settings in TOPICS.items():
             self.await_accepted(admin.create_topic, topic, 3, settings)
@@ -86,6 +89,7 @@ class Load:
 
     def administer(self, number: int) -> None:
         topic, previous = f"admin-{number}", f"admin-{number - 1}"
+        self.has_previous_release = any(node.program != program_under_test() for node in self.cluster.nodes)
         self.await_accepted(admin.create_topic, topic, 1, {})
         self.await_accepted(admin.configure, topic, "retention.bytes", str(number))
         self.await_accepted(admin.grant, "alice", topic)
@@ -104,6 +108,11 @@ class Load:
 
         await_state("the pages of the console", is_loaded, TIMEOUT_S, POLL_S)
 
+    def may_be_outdated(self, send: Callable[..., None], refusal: admin.Refused) -> bool:
+        """While it hands over, a controller of 0.13.0 does not know the topics that its successor has created."""
+        is_unknown_topic = send is admin.configure and refusal.error is errors.UnknownTopicOrPartitionError
+        return is_unknown_topic and self.has_previous_release
+
     def await_accepted(self, send: Callable[..., None], *arguments: object) -> None:
         """Sends a request to the next node, and repeats it on the others if that node or the controller is restarting."""
 
@@ -114,7 +123,7 @@ class Load:
             except ConnectionError:
                 return False
             except admin.Refused as refusal:
-                if refusal.error in TEMPORARY:
+                if refusal.error in TEMPORARY or self.may_be_outdated(send, refusal):
                     return False
                 if not (repeated and refusal.error in DONE_BEFORE):
                     raise

@@ -243,6 +243,9 @@ impl ActiveController {
         };
         let response = handled.response;
         match handled.release {
+            Release::Now if self.may_be_outdated(runtime, &response) => {
+                let _ = outcome.send(ForwardOutcome::NotController);
+            }
             Release::Now => {
                 let visible_at = runtime.metadata.committed().borrow().end();
                 let _ = outcome.send(ForwardOutcome::Completed { response, visible_at });
@@ -255,6 +258,17 @@ impl ActiveController {
                 self.pending_responses.add(sequence, durability, response, outcome);
             }
         }
+    }
+
+    /// Whether a response without records can contradict a change that a successor has acknowledged. No proposal checks
+    /// the leadership for such a response, and the target of a transfer does not wait for the end of the lease.
+    fn may_be_outdated(&self, runtime: &ControllerRuntime, response: &Response) -> bool {
+        // Brokers must keep their sessions during a transfer that fails.
+        if matches!(response, Response::BrokerHeartbeat(_)) {
+            return false;
+        }
+        let gate = self.leader_gate(runtime);
+        gate.transfer_pending || !gate.same_term
     }
 
     fn log_created_topics(&mut self, sequence: u64, response: &Response) {
