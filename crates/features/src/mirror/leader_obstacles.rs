@@ -17,7 +17,7 @@ pub(super) fn of(core: &Core, copy: &LedCopy, is_last_check: bool) -> Option<Cau
         Integrity::DamagedSegment => CauseKind::DifferentRecords
             .because("The copy has damaged records that no replica has repaired yet."),
         Integrity::DamagedObject => CauseKind::DifferentRecords.because(
-            "The copy lacks records, because an object of its tier is missing or damaged.",
+            "The copy lacks records, because an object in the object store is missing or damaged.",
         ),
         _ if !is_last_check => return None,
         Integrity::Unchecked => CauseKind::LocalPartition

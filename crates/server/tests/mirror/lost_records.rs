@@ -41,13 +41,13 @@ fn a_copy_keeps_the_records_of_its_tier() {
     source.run("produce orders second");
     local.retry_until("tier verify orders", "offsets 0 to 0");
 
-    local.expect("mirror promote old orders --dry-run", 10, "an object of its tier");
+    local.expect("mirror promote old orders --dry-run", 10, "missing or damaged");
 
     // A new leader does not know the damage, and its first regular check is far away.
     settings.push("remote.log.catalog.interval.ms=3600000");
     let local = local.restart_with_short_timers(&settings);
     local.retry_until("mirror status old", "no lag");
-    local.expect("mirror promote old orders --wait 10s --yes", 10, "an object of its tier");
+    local.expect("mirror promote old orders --wait 10s --yes", 10, "missing or damaged");
     local.expect("tier give-up orders --yes", 1, REMEDY);
     resync_and_promote(&local);
 }
