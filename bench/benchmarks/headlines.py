@@ -1,5 +1,6 @@
 """The table of the README, which repeats some rows of docs/performance.md."""
 
+import re
 import sys
 from typing import NamedTuple
 
@@ -32,10 +33,24 @@ HEADLINES = [
 ]
 
 
+def block(page: str, table: str) -> str:
+    return page.partition(f"<!-- table: {table} -->")[2].partition("<!-- end -->")[0]
+
+
+def versions(page: str, system: str) -> str:
+    """The releases of a system that the rows come from. Tables that were measured at different times can have several."""
+    version = re.compile(rf"{system} (\d+\.\d+\.\d+)")
+    common = version.findall(block(page, "machine"))
+
+    found = set()
+    for headline in HEADLINES:
+        found.update(version.findall(block(page, headline.table)) or common)
+    return f"{system} {' or '.join(sorted(found))}"
+
+
 def figures(page: str, headline: Headline) -> list[str]:
     """The cells of both systems with their default settings."""
-    block = page.partition(f"<!-- table: {headline.table} -->")[2].partition("<!-- end -->")[0]
-    lines = [line for line in block.splitlines() if line.startswith("|")]
+    lines = [line for line in block(page, headline.table).splitlines() if line.startswith("|")]
     rows = [[cell.strip() for cell in line.strip("|").split("|")] for line in lines]
 
     for row in rows:
@@ -47,5 +62,6 @@ def figures(page: str, headline: Headline) -> list[str]:
 def write() -> None:
     page = (REPOSITORY / PAGE).read_text()
     rows = [[headline.text, *figures(page, headline)] for headline in HEADLINES]
-    table = report.table(["", "Chronik, on disk", "Kafka, page cache"], rows)
+    header = ["", f"{versions(page, 'Chronik')}, on disk", f"{versions(page, 'Kafka')}, page cache"]
+    table = report.table(header, rows)
     report.write_blocks("README.md", {"comparison": table})

@@ -77,6 +77,8 @@ SETUPS = {
     "two-disks": Setup(NARROW, ("sustained",), ("chronik",), Layout(disks=2)),
     "failover": Setup(FAST, ("kill-leader", "kill-controller"), layout=NEW_CLUSTER),
 }
+# The manual has no table of these setups, so they run only if an option selects them.
+UNPUBLISHED = ("saturated",)
 # The setting of a topic does not apply to the internal topics of transactions and commits. Other rows show its effect on the other two loads.
 ONLY_WITH_DEFAULTS = ("transactions", "commits", "end-to-end", "java-json")
 

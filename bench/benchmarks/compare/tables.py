@@ -10,7 +10,7 @@ from benchmarks.report import cell, number, table
 
 
 class SeparateTable(NamedTuple):
-    """A table that can be measured alone, and therefore states its own conditions."""
+    """A table that can be measured alone. It then states its own conditions."""
 
     setup: str
     rows: list[Row]
@@ -141,8 +141,12 @@ class Results:
             for client, name in PRODUCERS.items()
         ]
         tables["failover"] = table(["seconds without writes after `kill -9` of", "client", *titles("failover")], kills)
-
-        for name, separate in SEPARATE_TABLES.items():
-            if measured := [result for result in self.results if separate.needs(result["setup"], result["load"])]:
-                tables[name] += f"\n\n{self.machine(measured)}"
         return tables
+
+    def separate_table(self, name: str) -> str:
+        """One table with its own conditions."""
+        separate = SEPARATE_TABLES[name]
+        measured = [result for result in self.results if separate.needs(result["setup"], result["load"])]
+        if not measured:
+            return self.tables()[name]
+        return f"{self.tables()[name]}\n\n{self.machine(measured)}"
