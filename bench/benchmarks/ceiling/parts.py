@@ -33,7 +33,7 @@ def is_compression(sample: Sample) -> bool:
 
 def is_receiving(sample: Sample) -> bool:
     """The follower opens the stream, and spawns the task of its connection there."""
-    return sample.is_in("chronik_peer::peers::Peers::open::")
+    return sample.is_in("<chronik_peer::peers::Peers>::open::")
 
 
 def is_sending(sample: Sample) -> bool:
