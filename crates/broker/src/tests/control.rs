@@ -2,6 +2,8 @@
 
 mod jobs;
 mod samples;
+mod tables;
+mod tier;
 
 use std::collections::BTreeSet;
 use std::fmt::Debug;
@@ -147,11 +149,11 @@ fn all(g: impl Fn() -> Samples, version: u32) -> Vec<Sample> {
         all.extend(mirror_samples(version));
     }
     if version >= 9 {
-        all.extend(tier_samples(version));
+        all.extend(tier::samples(version));
     }
     if version >= 11 {
         all.extend(recovery_samples(version));
-        all.extend(table_samples(version));
+        all.extend(tables::samples(version));
     }
     if version >= 12 {
         let cordoned = BrokerHeartbeat { cordoned: true, ..heartbeat() };
@@ -165,7 +167,7 @@ fn all(g: impl Fn() -> Samples, version: u32) -> Vec<Sample> {
         all.extend(console_session_samples(version));
     }
     if version >= 13 {
-        all.extend(undo_samples(version));
+        all.extend(tier::undo_samples(version));
         let request =
             Request::BrokerHeartbeat(BrokerHeartbeat { ignores_case: true, ..heartbeat() });
         let request = ForwardedRequest { timeout_ms: 1500, acls: None, request };
@@ -278,82 +280,6 @@ fn mirror_samples(version: u32) -> Vec<Sample> {
     });
     let response = completed(Response::AlterMirror(Ok(Vec::new())));
     requests.chain([sample(kind::FORWARDED, "AlterMirror", &response, version)]).collect()
-}
-
-fn undo_samples(version: u32) -> [Sample; 6] {
-    use chronik_controller::{RestoreTopic, TierChange};
-    use chronik_metadata::record::{SavedState, TierPointer, TopicDefinition, TopicRestore};
-    use chronik_types::{TopicId, Uuid};
-
-    let topic_id = TopicId(Uuid([1; 16]));
-    let restore = RestoreTopic {
-        name: "orders".to_owned(),
-        restore: TopicRestore { source_id: topic_id.into(), ..Default::default() },
-        definition: TopicDefinition { partitions: 2, ..Default::default() },
-        pointers: vec![TierPointer::default()],
-        catalog: 3,
-        validate_only: true,
-    };
-    let changes = [
-        TierChange::Collect(1),
-        TierChange::Save(vec![SavedState { final_shards: vec![2], ..Default::default() }]),
-        TierChange::EndClosing(vec![topic_id]),
-        TierChange::CloseReplaced(topic_id),
-        TierChange::RestoreTopic(Box::new(restore)),
-        TierChange::SettleTopic { topic_id, shards: vec![1] },
-    ];
-    changes.map(|change| tier_sample(change, version))
-}
-
-fn tier_sample(change: chronik_controller::TierChange, version: u32) -> Sample {
-    let name = format!("AlterTier {}", variant(&change));
-    let alter = chronik_controller::AlterTier {
-        broker_id: BrokerId(1),
-        broker_epoch: BrokerEpoch(2),
-        change,
-    };
-    let request = Request::AlterTier(alter);
-    sample(
-        kind::FORWARD,
-        &name,
-        &ForwardedRequest { timeout_ms: 1500, acls: None, request },
-        version,
-    )
-}
-
-fn tier_samples(version: u32) -> Vec<Sample> {
-    use chronik_controller::{PointerChange, PointerUpdate, RestoredPartitions, TierChange};
-    use chronik_metadata::record::{TierCatalog, TierKind, TierPointer};
-    use chronik_types::{LeaderEpoch, Offset, TopicId, TopicPartition, Uuid};
-    let tp = TopicPartition { topic_id: TopicId(Uuid([7; 16])), partition: 1 };
-    let pointer = TierPointer::empty(tp, TierKind::Tiered, 2, 3);
-    let updates =
-        [PointerChange::Replace(Box::new(pointer.clone())), PointerChange::Start(Offset(4))];
-    let part = RestoredPartitions {
-        name: "t".to_owned(),
-        topic_id: tp.topic_id,
-        configs: vec![("k".to_owned(), "v".to_owned())],
-        replication_factor: 1,
-        first: 2,
-        count: 3,
-        leader_epoch: 4,
-        pointers: vec![pointer],
-    };
-    let changes = [
-        TierChange::Pointers(
-            updates.map(|change| PointerUpdate { tp, leader_epoch: LeaderEpoch(5), change }).into(),
-        ),
-        TierChange::Catalog(TierCatalog { number: 1, time_ms: 2, random: 3 }),
-        TierChange::Forget(1),
-        TierChange::Claim(2),
-        TierChange::BeginRestore(Box::default()),
-        TierChange::Restore(vec![part]),
-        TierChange::EndCreation,
-        TierChange::Settle(vec![1]),
-    ];
-    let requests = changes.into_iter().map(|change| tier_sample(change, version));
-    let response = completed(Response::AlterTier(Ok(())));
-    requests.chain([sample(kind::FORWARDED, "AlterTier", &response, version)]).collect()
 }
 
 fn recovery_samples(version: u32) -> [Sample; 15] {
@@ -723,87 +649,4 @@ fn console_session_samples(version: u32) -> [Sample; 3] {
         forward("AlterConsoleSession Remove", AlterConsoleSession::Remove("a".to_owned())),
         sample(kind::FORWARDED, "AlterConsoleSession", &response, version),
     ]
-}
-
-fn table_samples(version: u32) -> Vec<Sample> {
-    use chronik_controller::{AlterTable, TableChange};
-    use chronik_features::tables::messages::{
-        AskWriter, PartitionRead, PartitionRequest, ReadForTable,
-    };
-    use chronik_metadata::record::{TablePosition, TableTokenKey};
-    use chronik_types::{LeaderEpoch, TopicId, Uuid};
-
-    let topic_id = TopicId(Uuid([7; 16]));
-    let next = TablePosition {
-        partition: 1,
-        offset: 2,
-        epoch: 3,
-        purged_end: 4,
-        replica: 5,
-        has_own_rows: true,
-        given_up_start: 6,
-        given_up_end: 7,
-        unchecked: 8,
-    };
-    let partitions = vec![PartitionRequest {
-        partition: 1,
-        leader_epoch: LeaderEpoch(2),
-        position: Some(next),
-        end: 3,
-    }];
-    let read = PartitionRead {
-        from: 1,
-        lost: 2,
-        has_diverged: true,
-        is_check: true,
-        next,
-        purged_end: 3,
-        replica: 4,
-        stable_end: 5,
-        bytes: 6,
-        waiting_bytes: 7,
-    };
-    let changes = [
-        TableChange::Commit(Box::default()),
-        TableChange::Restore(Box::default()),
-        TableChange::Drop { name: "t".to_owned(), table_id: topic_id.0 },
-        TableChange::TokenKey(TableTokenKey { key: vec![1] }),
-    ];
-    let requests = changes.map(|change| {
-        let name = format!("AlterTable {}", variant(&change));
-        let request = Request::AlterTable(AlterTable {
-            broker_id: BrokerId(1),
-            broker_epoch: BrokerEpoch(2),
-            change,
-        });
-        sample(
-            kind::FORWARD,
-            &name,
-            &ForwardedRequest { timeout_ms: 1500, acls: None, request },
-            version,
-        )
-    });
-    let others = [
-        sample(kind::FORWARDED, "AlterTable", &completed(Response::AlterTable(Ok(()))), version),
-        sample(
-            kind::READ_FOR_TABLE,
-            "",
-            &ReadForTable { topic_id, is_keyed: true, max_bytes: 9, partitions },
-            version,
-        ),
-        sample(
-            kind::TABLE_RECORDS,
-            "",
-            &vec![Ok(read), Err(ErrorCode::NotLeaderOrFollower)],
-            version,
-        ),
-        sample(
-            kind::ASK_TABLE_WRITER,
-            "",
-            &AskWriter { topic_id, starts_round: true, checks_files: true },
-            version,
-        ),
-        sample(kind::TABLE_WRITER, "", &Some("cause".to_owned()), version),
-    ];
-    requests.into_iter().chain(others).collect()
 }
