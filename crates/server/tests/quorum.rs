@@ -5,6 +5,7 @@ mod addresses;
 mod damage;
 mod foreign_log;
 mod past;
+mod transfer;
 
 use std::fs;
 use std::io::Write as _;

@@ -152,6 +152,11 @@ impl Cluster {
         }
     }
 
+    /// Gives a running node to the caller, which must stop it.
+    pub fn take_node(&mut self, id: i32) -> Node {
+        self.nodes.remove(&id).unwrap()
+    }
+
     pub fn node(&self, id: i32) -> &Node {
         &self.nodes[&id]
     }
