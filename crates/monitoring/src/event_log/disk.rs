@@ -15,6 +15,9 @@ pub(super) const CHECK_INTERVAL: Duration = Duration::from_secs(10);
 /// A journal that writes less between two checks is not what saturates its disk.
 const BUSY_JOURNAL_BYTES: u64 = 32 << 20;
 
+/// The journal of a saturated disk has a write or a sync in flight nearly all the time.
+const BUSY_JOURNAL_TIME: Duration = Duration::from_secs(CHECK_INTERVAL.as_secs() / 2);
+
 /// The state at the last check.
 pub struct DiskWatch {
     stats: StorageStats,
@@ -71,8 +74,13 @@ fn is_saturated_by_double_writes(before: &StorageStats, now: &StorageStats) -> b
 
     // Beside light writes, the bytes wait for the pace instead of the disk.
     let is_paced = before.paced_volumes > 0 && now.paced_volumes > 0;
+
+    // Recurring slow syncs also make the bytes wait, but the disk is idle between them.
     let has_waited = added(|stats| stats.journal.saturated_bytes) > journal_bytes / 2;
-    let is_saturated = journal_bytes >= BUSY_JOURNAL_BYTES && (is_paced || has_waited);
+    let micros = added(|stats| stats.journal.write_times.micros + stats.journal.sync_times.micros);
+    let is_at_limit = has_waited && Duration::from_micros(micros) >= BUSY_JOURNAL_TIME;
+
+    let is_saturated = journal_bytes >= BUSY_JOURNAL_BYTES && (is_paced || is_at_limit);
     is_saturated && journaled_bytes > flushed_bytes / 2
 }
 
@@ -87,6 +95,7 @@ mod tests {
             let mut now = StorageStats { flushed_bytes: flushed_mb << 20, ..before };
             now.journal.bytes = journal_mb << 20;
             now.journal.saturated_bytes = saturated_mb << 20;
+            now.journal.write_times.micros = 9_000_000;
             is_saturated_by_double_writes(&before, &now)
         };
         assert!(needs(300, 288, 300, 0));
@@ -94,5 +103,14 @@ mod tests {
         assert!(!needs(3000, 0, 3000, 0), "a fast disk");
         assert!(!needs(100, 96, 500, 0), "direct writes");
         assert!(!needs(2, 16, 0, 1), "light writes beside a rebuild");
+    }
+
+    #[test]
+    fn a_disk_that_is_idle_between_slow_syncs_needs_no_journal_volume() {
+        let mut now = StorageStats { flushed_bytes: 80 << 20, ..StorageStats::default() };
+        now.journal.bytes = 80 << 20;
+        now.journal.saturated_bytes = 80 << 20;
+        now.journal.sync_times.micros = 3_000_000;
+        assert!(!is_saturated_by_double_writes(&StorageStats::default(), &now));
     }
 }
