@@ -9,7 +9,7 @@ use chronik_env::{Clock, Disk as _, Env, OpenMode, RealClock, SimDisk};
 use chronik_types::{Monotonic, Timestamp};
 
 use crate::program::isolated;
-use crate::support::{Cluster, multi_threaded};
+use crate::support::{Cluster, multi_threaded, on_disk};
 use crate::wait::{wait_for_text, wait_until};
 
 const ROLES: &str = "broker,controller";
@@ -36,10 +36,6 @@ fn run(cluster: &Cluster, command: &str) -> String {
 
 fn retry_until(cluster: &Cluster, command: &str, text: &str) {
     wait_for_text(command, text, || shell(cluster, command).unwrap_or_else(|output| output));
-}
-
-fn on_disk(disk: &SimDisk) -> Env {
-    Env { disk: Arc::new(disk.clone()), ..Env::real() }
 }
 
 #[derive(Default)]

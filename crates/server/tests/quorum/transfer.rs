@@ -1,13 +1,13 @@
 //! The transfer of the leadership of the quorum, when the active controller stops.
 
-use std::sync::{Arc, mpsc};
+use std::sync::mpsc;
 
-use chronik_env::{DiskCallKind, DiskFault, Env, SimDisk};
+use chronik_env::{DiskCallKind, DiskFault, SimDisk};
 use chronik_protocol::messages::{DeleteTopicsRequest, DescribeClusterRequest};
 use chronik_types::ErrorCode;
 use tokio::net::TcpStream;
 
-use crate::support::{Cluster, Node, multi_threaded};
+use crate::support::{Cluster, Node, multi_threaded, on_disk};
 use crate::wait::wait_for_async;
 
 const UNKNOWN_TOPIC: Option<ErrorCode> = Some(ErrorCode::UnknownTopicOrPartition);
@@ -35,7 +35,7 @@ fn stall(disk: &SimDisk) -> mpsc::Sender<()> {
 fn a_controller_calls_no_topic_unknown_during_a_transfer() {
     multi_threaded(async {
         let disks = [1, 2, 3].map(SimDisk::new);
-        let envs = disks.iter().map(|disk| Env { disk: Arc::new(disk.clone()), ..Env::real() });
+        let envs = disks.iter().map(on_disk);
         let settings = ["controller.quorum.election.timeout.ms=5000"];
         let mut cluster = Cluster::in_envs(envs.collect(), "controller", &settings).await;
         cluster.add(4, "broker", &[]).await;
@@ -43,8 +43,11 @@ fn a_controller_calls_no_topic_unknown_during_a_transfer() {
         let deletion = async || delete_missing_topic(cluster.node(4)).await;
         wait_for_async("an answer", deletion, |error| *error == UNKNOWN_TOPIC).await;
         let controllers = DescribeClusterRequest { endpoint_type: 2, ..Default::default() };
-        let described = cluster.node(1).call_on("CONTROLLER", 1, &controllers).await;
-        let leader = cluster.take_node(described.unwrap().controller_id);
+        let describe = async || {
+            cluster.node(1).call_on("CONTROLLER", 1, &controllers).await.unwrap().controller_id
+        };
+        let leader_id = wait_for_async("the active controller", describe, |id| *id > 0).await;
+        let leader = cluster.take_node(leader_id);
         let address = leader.running.listeners()[0].address;
 
         // No other voter can store a vote, so the transfer lasts until its time limit.

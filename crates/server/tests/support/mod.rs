@@ -2,11 +2,12 @@
 
 use std::collections::BTreeMap;
 use std::path::PathBuf;
+use std::sync::Arc;
 use std::sync::atomic::{AtomicU32, Ordering};
 use std::time::Duration;
 
 use chronik_config::{ConfigFile, NodeConfig, Sources};
-use chronik_env::Env;
+use chronik_env::{Env, SimDisk};
 use chronik_protocol::codec::Request;
 use chronik_protocol::header;
 use chronik_server::Running;
@@ -26,6 +27,11 @@ pub fn multi_threaded(test: impl Future<Output = ()>) {
         tokio::time::timeout(TEST_TIMEOUT, test).await.unwrap();
     });
     runtime.shutdown_timeout(Duration::from_secs(1));
+}
+
+/// The real environment with a simulated disk.
+pub fn on_disk(disk: &SimDisk) -> Env {
+    Env { disk: Arc::new(disk.clone()), ..Env::real() }
 }
 
 /// Several nodes. Their data is removed after the test.
