@@ -41,7 +41,7 @@ broker_table! { LOG;
     "log.cleaner.dedupe.buffer.size": Long = Some("134217728"), Any, ClusterWide,
         "The memory for the keys of all running compactions, in bytes; at most an eighth of the machine's memory. If it is too small for all keys, a compaction reads the log several times.";
     "log.cleaner.io.buffer.size": Int = Some("524288"), AtLeast(0), ClusterWide,
-        "The buffers of all running compactions, in bytes; half of it for reads, half for writes. With smaller buffers, a compaction takes longer and delays produce requests less.";
+        "The buffers of all running compactions, in bytes; half of it for reads, half for writes.";
     "log.cleaner.io.buffer.load.factor": Double = Some("0.9"), Any, ClusterWide,
         "The ratio of used entries at which the key table of a compaction is full.";
     "log.cleaner.backoff.ms": Long = Some("15000"), AtLeast(0), ClusterWide,
