@@ -27,8 +27,8 @@ HEADLINES = [
         "failover",
         ["a leader", "Java, one partition"],
     ),
-    Headline("one node, fast disk: MB/s of a Java producer", "fast", ["Java, 24 partitions, MB/s"]),
-    Headline("one node, cloud disk: MB/s of a Java producer", "cloud", ["Java, 24 partitions, MB/s"]),
+    Headline("one node, fast disk: MB/s of Java to 24 partitions", "fast", ["Java, 24 partitions, MB/s"]),
+    Headline("one node, cloud disk: MB/s of Java to 24 partitions", "cloud", ["Java, 24 partitions, MB/s"]),
     Headline("one node: memory after all loads, MiB", "fast", ["memory after all loads, MiB"]),
 ]
 
