@@ -1,5 +1,9 @@
 //! Journal counters.
 
+use std::time::Duration;
+
+use chronik_types::Monotonic;
+
 use crate::Durations;
 
 /// Counters of written data, and the fill level of the journal.
@@ -25,12 +29,16 @@ pub struct JournalStats {
     pub write_times: Durations,
     /// The time of each sync.
     pub sync_times: Durations,
+    /// The time with at least one write or sync in flight. Unlike their sum, it counts groups that overlap once.
+    pub busy_time: Duration,
+    /// The latest end of a durable group.
+    pub busy_until: Monotonic,
     /// The start of the write and sync that is in progress.
-    pub writing_since: Option<chronik_types::Monotonic>,
+    pub writing_since: Option<Monotonic>,
     /// The start of the last durable group.
-    pub last_group_began: chronik_types::Monotonic,
+    pub last_group_began: Monotonic,
     /// The time of its write and its sync.
-    pub last_group_time: std::time::Duration,
+    pub last_group_time: Duration,
     /// Syncs that took at least a second.
     pub slow_syncs: u64,
     /// Microseconds spent in them.
@@ -46,6 +54,13 @@ pub struct JournalStats {
 }
 
 impl JournalStats {
+    /// Adds the time of a group to [`Self::busy_time`]. Groups must be added in the order of their starts.
+    pub(crate) fn add_busy_time(&mut self, began: Monotonic, time: Duration) {
+        let ended = began.after(time);
+        self.busy_time += ended.since(began.max(self.busy_until));
+        self.busy_until = ended.max(self.busy_until);
+    }
+
     /// The figures of this journal and `other` together.
     #[must_use]
     pub fn plus(&self, other: &Self) -> Self {
@@ -60,6 +75,8 @@ impl JournalStats {
             queue_bytes: self.queue_bytes + other.queue_bytes,
             write_times: self.write_times.plus(&other.write_times),
             sync_times: self.sync_times.plus(&other.sync_times),
+            busy_time: self.busy_time + other.busy_time,
+            busy_until: self.busy_until.max(other.busy_until),
             writing_since: self.writing_since.into_iter().chain(other.writing_since).min(),
             last_group_began: self.last_group_began.max(other.last_group_began),
             last_group_time: self.last_group_time.max(other.last_group_time),
@@ -70,5 +87,20 @@ impl JournalStats {
             files_recycled: self.files_recycled + other.files_recycled,
             direct: self.direct && other.direct,
         }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn groups_that_overlap_are_busy_time_once() {
+        let mut stats = JournalStats::default();
+        for (began, millis) in [(10, 20), (15, 20), (16, 5), (100, 1)] {
+            let began = Monotonic::default().after(Duration::from_millis(began));
+            stats.add_busy_time(began, Duration::from_millis(millis));
+        }
+        assert_eq!(stats.busy_time, Duration::from_millis(26));
     }
 }

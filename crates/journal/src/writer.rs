@@ -302,6 +302,7 @@ impl JournalWriter {
             stats.saturated_bytes = self.saturation.saturated_bytes;
             stats.write_times.add(write_micros);
             stats.sync_times.add(sync_micros);
+            stats.add_busy_time(began, write_time + sync_time);
             stats.last_group_began = began;
             stats.last_group_time = write_time + sync_time;
             if sync_micros >= SLOW_SYNC_MICROS {
