@@ -12,7 +12,7 @@ use std::time::Duration;
 use chronik_controller::BrokerHeartbeat;
 use chronik_metadata::MetadataImage;
 use chronik_raft::{DepartedVoters, TransferError};
-use chronik_types::{BrokerId, Monotonic};
+use chronik_types::{BrokerId, LeaderEpoch, Monotonic};
 
 use crate::node::broker_lifecycle::Lifecycle;
 
@@ -85,7 +85,8 @@ impl Lifecycle {
     }
 
     async fn transfer_quorum_leadership(&self, deadline: Monotonic) {
-        let leads = self.metadata.leads(self.metadata.leadership());
+        let leadership = self.metadata.leadership();
+        let leads = self.metadata.leads(leadership);
         let me = self.options.node_id;
         let members = self.metadata.members();
         let others_vote = members.iter().any(|member| member.voter && member.node_id != me);
@@ -94,15 +95,29 @@ impl Lifecycle {
         }
         // After this time the other voters elect a leader without the transfer.
         let election = self.env.clock.monotonic().after(self.options.election.election_timeout_max);
+        let deadline = deadline.min(election);
         let can_lead = |id| can_lead(&self.metadata.image(), id);
-        match self.metadata.transfer_leadership(can_lead, deadline.min(election)).await {
-            Ok(()) => {}
+        match self.metadata.transfer_leadership(can_lead, deadline).await {
+            Ok(()) => self.follow_successor(leadership.epoch, deadline).await,
             Err(TransferError::NoEligibleVoter) => {
                 tracing::info!("no other voter can lead the metadata quorum");
             }
             Err(error) => {
                 tracing::warn!(%error, "failed to transfer the leadership of the metadata quorum");
             }
+        }
+    }
+
+    /// Waits until this node has applied the first entry of a leader after `own_epoch`. Requests in flight need the
+    /// entries of that leader, which cannot connect to this node after its listeners have closed.
+    async fn follow_successor(&self, own_epoch: LeaderEpoch, deadline: Monotonic) {
+        let left = deadline.since(self.env.clock.monotonic());
+        let mut committed = self.metadata.committed();
+        tokio::select! {
+            biased;
+            _ = committed.wait_for(|committed| committed.activated > Some(own_epoch)) => {}
+            _ = self.controller_lost() => {}
+            () = tokio::time::sleep(left) => {}
         }
     }
 }
