@@ -1,7 +1,7 @@
 //! Open connections of all listeners.
 
 use std::{
-    collections::{HashMap, HashSet},
+    collections::HashMap,
     net::SocketAddr,
     sync::{
         Arc,
@@ -16,37 +16,12 @@ use tokio::sync::Notify;
 
 use crate::{Connection, ListenerInfo};
 
-/// Maximum time for connection tasks to end after they were closed.
-const CLOSE_TIMEOUT: Duration = Duration::from_secs(1);
-
 /// The open connections.
 #[derive(Default)]
 pub(crate) struct OpenConnections {
     next_id: AtomicU64,
-    open: Mutex<Open>,
-    /// Notified when a change leaves no connection of a client.
-    clients_closed: Notify,
-}
-
-#[derive(Default)]
-struct Open {
-    by_id: HashMap<u64, Arc<Connection>>,
-    /// The ids in `by_id` of the connections that other nodes have opened.
-    of_nodes: HashSet<u64>,
-}
-
-impl Open {
-    fn is_empty(&self) -> bool {
-        self.by_id.is_empty()
-    }
-
-    fn clients(&self) -> impl Iterator<Item = &Arc<Connection>> {
-        self.by_id.values().filter(|connection| !self.of_nodes.contains(&connection.id))
-    }
-
-    fn has_clients(&self) -> bool {
-        self.by_id.len() > self.of_nodes.len()
-    }
+    open: Mutex<HashMap<u64, Arc<Connection>>>,
+    emptied: Notify,
 }
 
 impl OpenConnections {
@@ -60,30 +35,20 @@ impl OpenConnections {
         let open_since = Some(clock.monotonic());
         let connection =
             Arc::new(Connection::new(id, peer, Arc::clone(listener), clock.wall(), open_since));
-        self.open.lock().by_id.insert(id, Arc::clone(&connection));
+        self.open.lock().insert(id, Arc::clone(&connection));
         connection
-    }
-
-    /// Notes that another node has opened this connection.
-    pub(crate) fn mark_as_node(&self, connection: &Connection) {
-        let mut open = self.open.lock();
-        open.of_nodes.insert(connection.id);
-        if !open.has_clients() {
-            self.clients_closed.notify_waiters();
-        }
     }
 
     pub(crate) fn remove(&self, connection: &Connection) {
         let mut open = self.open.lock();
-        open.by_id.remove(&connection.id);
-        open.of_nodes.remove(&connection.id);
-        if !open.has_clients() {
-            self.clients_closed.notify_waiters();
+        open.remove(&connection.id);
+        if open.is_empty() {
+            self.emptied.notify_waiters();
         }
     }
 
     pub(crate) fn for_each(&self, action: impl Fn(&Connection)) {
-        self.open.lock().by_id.values().for_each(|connection| action(connection));
+        self.open.lock().values().for_each(|connection| action(connection));
     }
 
     /// The id of the last accepted connection.
@@ -99,38 +64,22 @@ impl OpenConnections {
                 && connection.listener.name == listener
                 && connection.principal().is_some()
         };
-        let mut found: Vec<_> = open.by_id.values().filter(is_included).cloned().collect();
+        let mut found: Vec<_> = open.values().filter(is_included).cloned().collect();
         found.sort_unstable_by_key(|connection| connection.id);
         found
     }
 
-    /// Closes all connections, after their requests in flight or after `timeout`.
-    pub(crate) async fn shut_down(&self, timeout: Duration) {
-        if tokio::time::timeout(timeout, self.drain(timeout / 2)).await.is_err() {
-            self.for_each(Connection::close);
-            _ = tokio::time::timeout(CLOSE_TIMEOUT, self.wait_until(Open::is_empty)).await;
-        }
-    }
-
-    /// Drains the connections of clients, and after at most `clients_timeout` those of other nodes.
-    async fn drain(&self, clients_timeout: Duration) {
-        // A request of a client can wait for a message of another node, such as the commit of a new topic.
-        self.open.lock().clients().for_each(|connection| connection.drain());
-        let clients_closed = self.wait_until(|open| !open.has_clients());
-        _ = tokio::time::timeout(clients_timeout, clients_closed).await;
-
-        self.for_each(Connection::drain);
-        self.wait_until(Open::is_empty).await;
-    }
-
-    /// Waits for a state without connections of clients.
-    async fn wait_until(&self, is_reached: impl Fn(&Open) -> bool) {
-        loop {
-            let notified = self.clients_closed.notified();
-            if is_reached(&self.open.lock()) {
-                return;
+    /// Waits until all connections are closed. Returns false if the timeout expires.
+    pub(crate) async fn wait_until_empty(&self, timeout: Duration) -> bool {
+        let is_empty = async {
+            loop {
+                let notified = self.emptied.notified();
+                if self.open.lock().is_empty() {
+                    return;
+                }
+                notified.await;
             }
-            notified.await;
-        }
+        };
+        tokio::time::timeout(timeout, is_empty).await.is_ok()
     }
 }

@@ -5,7 +5,7 @@
 
 mod callers;
 
-use std::{future::Future, io, net::SocketAddr, pin::pin, sync::Arc};
+use std::{future::Future, io, net::SocketAddr, pin::pin, sync::Arc, time::Duration};
 
 use bytes::Bytes;
 use chronik_env::{
@@ -30,6 +30,8 @@ use crate::{
     tls::{self, TlsHandshakeError, TlsListener},
 };
 
+/// Maximum time for connection tasks to end after they were closed.
+const CLOSE_TIMEOUT: Duration = Duration::from_secs(1);
 /// Maximum number of clients that have not completed their handshake. All clients of a failed broker can connect at once.
 const CLIENT_HANDSHAKES_MAX: usize = 10_000;
 /// Memory of a connection during its handshake.
@@ -288,7 +290,11 @@ impl Server {
             () = shutdown => {}
         }
         drop(listeners);
-        context.connections.shut_down(context.options.drain_timeout).await;
+        context.connections.for_each(Connection::drain);
+        if !context.connections.wait_until_empty(context.options.drain_timeout).await {
+            context.connections.for_each(Connection::close);
+            context.connections.wait_until_empty(CLOSE_TIMEOUT).await;
+        }
     }
 }
 
@@ -386,7 +392,6 @@ impl ServerContext {
             ConnectionOutcome::HandedOver { io, already_read } => {
                 // Connections of other nodes do not count against the limits of clients.
                 drop(admission);
-                self.connections.mark_as_node(&connection);
                 let handshake = service.internal_connection(&connection, io, already_read);
                 self.serve_node(&connection, handshake).await
             }

@@ -18,7 +18,7 @@ pub(super) const CHECK_INTERVAL: Duration = Duration::from_secs(10);
 const BUSY_JOURNAL_BYTES: u64 = 32 << 20;
 
 /// The journal of a saturated disk has a write or a sync in flight nearly all the time.
-const BUSY_JOURNAL_TIME: Duration = Duration::from_secs(CHECK_INTERVAL.as_secs() / 2);
+const BUSY_JOURNAL_TIME: Duration = Duration::from_secs(CHECK_INTERVAL.as_secs() * 4 / 5);
 
 /// The figures of each volume, by its directories.
 type VolumeStats = BTreeMap<Vec<PathBuf>, StorageStats>;
