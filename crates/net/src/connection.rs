@@ -221,7 +221,7 @@ impl Connection {
     }
 
     /// The reason for which the connection was requested to close.
-    pub(crate) fn close_reason(&self) -> CloseReason {
+    pub fn close_reason(&self) -> CloseReason {
         self.close_reason.get().copied().unwrap_or(CloseReason::Shutdown)
     }
 

@@ -27,7 +27,8 @@ use chronik_core::node::options::Options;
 use chronik_core::node::{lost_quorum, outdated_image};
 use chronik_core::{internal_log, replication};
 use chronik_net::{
-    Connection, NodeConnection, NodeHandshake, RequestFrame, Service, ServiceResponse, Stream,
+    CloseReason, Connection, NodeConnection, NodeHandshake, RequestFrame, Service, ServiceResponse,
+    Stream,
 };
 use chronik_peer::{
     BoxFuture, Channel, HandshakeRejection, Hello, Identity, Message, PeerService, PeerStream,
@@ -115,6 +116,22 @@ impl Inner {
             StartStage::Starting | StartStage::Joined(_) => None,
             StartStage::Serving(broker) => Some(Arc::clone(broker)),
         }
+    }
+
+    /// Completes when a connection that another node has opened must accept no more messages.
+    async fn node_connection_ends(&self, connection: &Connection) {
+        connection.draining().await;
+        if connection.close_reason() != CloseReason::Shutdown {
+            return;
+        }
+
+        // The response to a change waits for its entry, which arrives on a connection of the leader. Other requests
+        // do not delay the end, because it tells the other nodes that this one has stopped.
+        let controller = match &*self.stage.borrow() {
+            StartStage::Starting => return,
+            StartStage::Joined(broker) | StartStage::Serving(broker) => broker.controller.clone(),
+        };
+        controller.client_requests_ended().await;
     }
 
     async fn broker_for(&self, connection: &Connection) -> Option<Arc<Broker>> {
@@ -248,7 +265,7 @@ impl Service for ConnectionDispatcher {
             let principal = connection.principal().cloned();
             let service = Arc::new(NodeService { inner: Arc::clone(&inner), principal });
             let node = inner.peers.accept(io, already_read, service).await?;
-            let serving = async move { node.serve(connection.draining()).await };
+            let serving = async move { node.serve(inner.node_connection_ends(&connection)).await };
             Some(Box::pin(serving) as NodeConnection)
         })
     }

@@ -75,6 +75,8 @@ struct Inner {
     acknowledged: watch::Receiver<Option<MetadataImage>>,
     /// The epoch of this broker's registration; `None` while it is not registered.
     broker_epoch: watch::Sender<Option<BrokerEpoch>>,
+    /// Has a receiver for each request of a client that is in flight.
+    client_requests: watch::Sender<()>,
 }
 
 impl ControllerHandle {
@@ -86,7 +88,10 @@ impl ControllerHandle {
         acknowledged: watch::Receiver<Option<MetadataImage>>,
     ) -> Self {
         let broker_epoch = watch::Sender::new(None);
-        Self { inner: Arc::new(Inner { env, metadata, peers, queue, acknowledged, broker_epoch }) }
+        let client_requests = watch::Sender::new(());
+        let inner =
+            Inner { env, metadata, peers, queue, acknowledged, broker_epoch, client_requests };
+        Self { inner: Arc::new(inner) }
     }
 
     pub(super) fn metadata(&self) -> &MetadataNode {
@@ -132,7 +137,13 @@ impl ControllerHandle {
         request: AuthorizedRequest,
         deadline: Monotonic,
     ) -> Result<Response, ControllerError> {
+        let _in_flight = self.inner.client_requests.subscribe();
         Ok(self.send_until(request, deadline).await?.0)
+    }
+
+    /// Completes when no request of a client is in flight. Until then, a stopping node needs the entries of the leader.
+    pub async fn client_requests_ended(&self) {
+        self.inner.client_requests.closed().await;
     }
 
     /// As [`Self::send`]. Also returns the end of the controller's committed image at the time of the response.

@@ -49,11 +49,11 @@ struct Transfer {
     first_error: Option<ErrorCode>,
 }
 
-async fn begin_transfer() -> Transfer {
+async fn begin_transfer(election_timeout: Duration) -> Transfer {
     let disks = [1, 2, 3].map(SimDisk::new);
     let envs = disks.iter().map(on_disk);
-    let settings = ["controller.quorum.election.timeout.ms=5000"];
-    let mut cluster = Cluster::in_envs(envs.collect(), "controller", &settings).await;
+    let setting = format!("controller.quorum.election.timeout.ms={}", election_timeout.as_millis());
+    let mut cluster = Cluster::in_envs(envs.collect(), "controller", &[&setting]).await;
     cluster.add(4, "broker", &[]).await;
 
     let deletion = async || delete_missing_topic(cluster.node(4)).await;
@@ -114,7 +114,8 @@ async fn expect_creation(mut client: TcpStream) {
 #[test]
 fn a_controller_calls_no_topic_unknown_during_a_transfer() {
     multi_threaded(async {
-        let Transfer { cluster, address, stalls, stopping, first_error } = begin_transfer().await;
+        let Transfer { cluster, address, stalls, stopping, first_error } =
+            begin_transfer(Duration::from_secs(5)).await;
         assert_eq!(first_error, Some(ErrorCode::RequestTimedOut));
         assert!(TcpStream::connect(address).await.is_ok(), "the controller answered until its end");
 
@@ -130,13 +131,19 @@ fn a_controller_calls_no_topic_unknown_during_a_transfer() {
 #[test]
 fn a_stopping_controller_completes_the_creation_of_a_topic_through_its_successor() {
     multi_threaded(async {
-        let Transfer { cluster, address, stalls, stopping, .. } = begin_transfer().await;
-        let client = begin_creation(address).await;
-        drop(stalls);
+        let election_timeout = Duration::from_secs(2);
+        // The longer stall outlasts the time limit of the transfer.
+        for stall_time in [Duration::ZERO, election_timeout] {
+            let Transfer { cluster, address, stalls, stopping, .. } =
+                begin_transfer(election_timeout).await;
+            let client = begin_creation(address).await;
+            tokio::time::sleep(stall_time).await;
+            drop(stalls);
 
-        expect_creation(client).await;
-        stopping.await.unwrap();
-        cluster.stop().await;
+            expect_creation(client).await;
+            stopping.await.unwrap();
+            cluster.stop().await;
+        }
     });
 }
 

@@ -95,26 +95,30 @@ impl Lifecycle {
         }
         // After this time the other voters elect a leader without the transfer.
         let election = self.env.clock.monotonic().after(self.options.election.election_timeout_max);
-        let deadline = deadline.min(election);
         let can_lead = |id| can_lead(&self.metadata.image(), id);
-        match self.metadata.transfer_leadership(can_lead, deadline).await {
-            Ok(()) => self.follow_successor(leadership.epoch, deadline).await,
+        match self.metadata.transfer_leadership(can_lead, deadline.min(election)).await {
+            Ok(()) => {}
             Err(TransferError::NoEligibleVoter) => {
                 tracing::info!("no other voter can lead the metadata quorum");
+                return;
             }
             Err(error) => {
                 tracing::warn!(%error, "failed to transfer the leadership of the metadata quorum");
             }
         }
+
+        // Slow disks elect a successor after the time limit of the transfer.
+        self.follow_successor(leadership.epoch, deadline).await;
     }
 
-    /// Waits until this node has applied the first entry of a leader after `own_epoch`. Requests in flight need the
+    /// While requests of clients are in flight, waits for the first entry of a leader after `own_epoch`. They need the
     /// entries of that leader, which cannot connect to this node after its listeners have closed.
     async fn follow_successor(&self, own_epoch: LeaderEpoch, deadline: Monotonic) {
         let left = deadline.since(self.env.clock.monotonic());
         let mut committed = self.metadata.committed();
         tokio::select! {
             biased;
+            () = self.controller.client_requests_ended() => {}
             _ = committed.wait_for(|committed| committed.activated > Some(own_epoch)) => {}
             _ = self.controller_lost() => {}
             () = tokio::time::sleep(left) => {}
