@@ -26,13 +26,12 @@ async fn delete_missing_topic(broker: &Node) -> Option<ErrorCode> {
     ErrorCode::from_code(broker.call(5, &request).await.responses[0].error_code)
 }
 
-/// Blocks the syncs of a disk until the result is dropped. They remain slow, as those of a real disk are.
+/// Blocks the syncs of a disk until the result is dropped.
 fn stall(disk: &SimDisk) -> mpsc::Sender<()> {
     let (sender, receiver) = mpsc::channel();
     disk.set_hook(move |call| {
         if call.kind == DiskCallKind::Sync {
             let _ = receiver.recv();
-            std::thread::sleep(Duration::from_millis(10));
         }
         DiskFault::None
     });
