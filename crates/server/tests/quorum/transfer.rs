@@ -77,7 +77,7 @@ async fn begin_transfer(election_timeout: Duration) -> Transfer {
 }
 
 async fn read_response(stream: &mut TcpStream) -> Vec<u8> {
-    let length = stream.read_i32().await.expect("a response before the end of the connection");
+    let length = stream.read_i32().await.unwrap();
     let mut response = vec![0; usize::try_from(length).unwrap()];
     stream.read_exact(&mut response).await.unwrap();
     response
