@@ -1,6 +1,8 @@
 """The case of `false_alarms.py`: three nodes with the default timeouts, under full load, with pauses and stalled disks.
 
 No broker may be fenced, and no write may fail; a node whose disk stalls for 5 s only hands over its partitions.
+The exception is the active controller in the longest stall. It also hands over that role, and then sends no heartbeats,
+because it cannot store its vote.
 At the end, a pause beyond the session timeout shows that the test detects a fenced broker.
 """
 
@@ -30,6 +32,8 @@ class StallingCluster(Cluster):
         self.disks = {node: SyncFault(node.folder, "stall", "/", armed=False) for node in self.nodes}
         for node in self.nodes:
             node.env = self.disks[node].env
+        # The longest stalls of an active controller: its name in events, and the times in which it may be fenced.
+        self.silent_controllers = []
 
     def command_words(self, arguments):
         words = super().command_words(["-b", self.bootstrap, "-f", "json", "--timeout", "60s", *arguments])
@@ -41,6 +45,9 @@ class StallingCluster(Cluster):
         node.signal(signal.SIGCONT)
 
     def stall(self, node, seconds):
+        if seconds == max(STALLS_S) and node is self.await_controller():
+            end = time.time() + seconds
+            self.silent_controllers.append((f"node/{node.number}", end - 1, end + 2))
         self.disks[node].arm()
         # A metadata change that waits for the disk must not delay heartbeats.
         with self.begin("config", "set", "topic/load", f"retention.ms={time.time():.0f}") as change:
@@ -49,7 +56,12 @@ class StallingCluster(Cluster):
             change.communicate()
 
     def fencings(self):
-        return [line for line in self.run("events", "-q").splitlines() if "was fenced" in line]
+        lines = [line for line in self.run("events", "-q").splitlines() if "was fenced" in line]
+        return [line for line in lines if not self.is_of_silent_controller(json.loads(line))]
+
+    def is_of_silent_controller(self, event):
+        seconds = event["time_ms"] / 1000
+        return any(name in event["about"] and begin < seconds < end for name, begin, end in self.silent_controllers)
 
 
 def run(cluster, seconds, choices):
