@@ -1,9 +1,7 @@
 package shim;
 
 import java.io.IOException;
-import java.net.InetAddress;
 import java.net.InetSocketAddress;
-import java.net.ServerSocket;
 import java.net.Socket;
 import java.util.ArrayList;
 import java.util.List;
@@ -14,6 +12,7 @@ import java.util.TreeMap;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.ConcurrentHashMap;
 import java.util.concurrent.CopyOnWriteArrayList;
+import java.util.concurrent.atomic.AtomicInteger;
 import java.util.stream.Collectors;
 
 /** The ports of a node, and the listener on which the shim sends its own requests. */
@@ -22,6 +21,8 @@ final class Listeners {
     private static final String SHIM_USER = "shim";
     private static final int BACKLOG = 50;
     private static final int RESPONSE_TIMEOUT_MS = 30_000;
+    /** Below the ephemeral ports. Each JVM has its own network namespace, so nothing else uses these. */
+    private static final AtomicInteger NEXT_PORT = new AtomicInteger(10_000);
 
     /** The port that clients use, by the name of the listener in capitals. */
     final Map<String, Integer> ports = new ConcurrentHashMap<>();
@@ -177,15 +178,14 @@ final class Listeners {
 
     /** Kafka's test kit binds a socket for each listener in advance. Closing it frees the port for the process. */
     private int takeReservedPort(String listener) throws IOException {
-        var anyPort = new InetSocketAddress("localhost", 0);
-        try (var channel = node.server.socketFactory().openServerSocket(listener, anyPort, BACKLOG, -1)) {
+        var unlessReserved = new InetSocketAddress("localhost", freePort());
+        try (var channel = node.server.socketFactory().openServerSocket(listener, unlessReserved, BACKLOG, -1)) {
             return channel.socket().getLocalPort();
         }
     }
 
-    private static int freePort() throws IOException {
-        try (var socket = new ServerSocket(0, 1, InetAddress.getLoopbackAddress())) {
-            return socket.getLocalPort();
-        }
+    /** The kernel's own choice can be a port that a starting node has got, but not bound yet. */
+    private static int freePort() {
+        return NEXT_PORT.getAndIncrement();
     }
 }
