@@ -77,6 +77,9 @@ def run_class(test_class, method_pattern, results, scratch):
         "org.slf4j.simpleLogger.logFile": results / "clients.log",
     }
     java = [*JAVA, "--add-opens=java.base/java.lang=ALL-UNNAMED"]
+    if "Ssl" in test_class.full_name:
+        # Each client generates an RSA key, which takes seconds without the optimizing compiler.
+        java += ["-XX:TieredStopAtLevel=4"]
     java += [f"-D{key}={value}" for key, value in properties.items()]
     java += ["-cp", class_path(test_class.release), "shim.Runner", test_class.full_name, results]
     java += [f"(?=(?:{test_class.methods})$)(?:{method_pattern})"]
