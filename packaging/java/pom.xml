@@ -5,7 +5,7 @@
 
   <groupId>chronik</groupId>
   <artifactId>chronik-stream</artifactId>
-  <version>0.14.0</version>
+  <version>0.15.0</version>
   <description>A Kafka-compatible broker for tests, with a JUnit extension.</description>
 
   <licenses>

@@ -8,7 +8,7 @@ use crate::metadata_update::MetadataUpdate;
 use crate::options::Options;
 use crate::partition_change::{ELR_FEATURE, TopicRules, ids};
 
-pub use chronik_metadata::{MAINTENANCE_LEVEL, RECORD_VERSION, RELEASE_14_LEVEL};
+pub use chronik_metadata::{MAINTENANCE_LEVEL, RECORD_VERSION, RELEASE_14_LEVEL, RELEASE_15_LEVEL};
 pub use chronik_security::acl::ROLES_LEVEL;
 
 pub(crate) const METADATA_VERSION: &str = "metadata.version";
@@ -98,8 +98,8 @@ pub const FEATURES: &[SupportedFeature] = &[
     SupportedFeature {
         name: RECORD_VERSION,
         min: 0,
-        max: RELEASE_14_LEVEL,
-        initial: RELEASE_14_LEVEL,
+        max: RELEASE_15_LEVEL,
+        initial: RELEASE_15_LEVEL,
     },
     up_to(GroupFeature::ConsumerGroups),
     up_to(GroupFeature::DeadLetters),

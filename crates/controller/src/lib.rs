@@ -104,9 +104,9 @@ pub use error::ApiError;
 pub use features::{
     ADDRESS_RANGES_LEVEL, CALLERS_LEVEL, CLUSTER_RANGE_LEVEL, CORDON_LEVEL, FEATURES,
     JOURNAL_2_LEVEL, JOURNAL_4_LEVEL, MAINTENANCE_LEVEL, MIRRORS_LEVEL, OPERATIONS_LEVEL,
-    PACKED_LEVEL, RECORD_VERSION, RECOVERY_LEVEL, RELEASE_14_LEVEL, ROLES_LEVEL, SCHEMAS_LEVEL,
-    SupportedFeature, TABLES_2_LEVEL, TIER_LEVEL, check_recovery_level, initial_features,
-    protocol_version, supported_features,
+    PACKED_LEVEL, RECORD_VERSION, RECOVERY_LEVEL, RELEASE_14_LEVEL, RELEASE_15_LEVEL, ROLES_LEVEL,
+    SCHEMAS_LEVEL, SupportedFeature, TABLES_2_LEVEL, TIER_LEVEL, check_recovery_level,
+    initial_features, protocol_version, supported_features,
 };
 pub use handlers::*;
 pub use internal_topics::{

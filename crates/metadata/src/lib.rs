@@ -50,3 +50,5 @@ pub const RECORD_VERSION: &str = "chronik.metadata.version";
 pub const MAINTENANCE_LEVEL: i16 = 12;
 /// The level of [`RECORD_VERSION`] from which nodes write the formats that are new in release 0.14.0.
 pub const RELEASE_14_LEVEL: i16 = 13;
+/// The level of [`RECORD_VERSION`] from which nodes use the formats, messages and rules that are new in release 0.15.0.
+pub const RELEASE_15_LEVEL: i16 = 14;

@@ -7,7 +7,7 @@ use chronik_types::{BrokerId, DirectoryId};
 use crate::{Channel, Identity};
 
 /// The protocol versions that this build supports; `docs/formats/internal.md` lists their differences.
-pub const VERSIONS: VersionRange = VersionRange { min: 1, max: 14 };
+pub const VERSIONS: VersionRange = VersionRange { min: 1, max: 15 };
 
 /// A range of protocol versions.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

@@ -54,7 +54,7 @@ async fn the_commands_show_and_finish_an_upgrade() {
     let nodes = shown["nodes"].as_array().unwrap();
     let running: Vec<_> = nodes.iter().map(|node| node["version"].as_str()).collect();
     assert_eq!(running, [Some(env!("CARGO_PKG_VERSION")), Some(env!("CARGO_PKG_VERSION")), None]);
-    assert_eq!(shown["features"][0], json!({ "name": FEATURE, "level": 1, "supported": 13 }));
+    assert_eq!(shown["features"][0], json!({ "name": FEATURE, "level": 1, "supported": 14 }));
 
     assert!(cluster.run("cluster finish-upgrade --dry-run").starts_with("Would raise"));
     assert!(cluster.try_run("cluster finish-upgrade").is_err(), "it needs a confirmation");

@@ -2,9 +2,9 @@ apiVersion: v2
 name: chronik
 description: Chronik Stream, a Kafka-compatible cluster.
 type: application
-version: 0.14.0
+version: 0.15.0
 # The default image. The release workflow sets the repository to which it publishes.
-appVersion: 0.14.0
+appVersion: 0.15.0
 annotations:
   imageRepository: chronik
 # Node IDs come from the numbers of the pods, which older versions do not provide.

@@ -3,7 +3,7 @@ module chronik.test/application
 go 1.27
 
 require (
-	chronik.test/chronik-stream v0.14.0
+	chronik.test/chronik-stream v0.15.0
 	github.com/twmb/franz-go v1.22.6
 )
 

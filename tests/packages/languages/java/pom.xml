@@ -31,7 +31,7 @@
     <dependency>
       <groupId>chronik</groupId>
       <artifactId>chronik-stream</artifactId>
-      <version>0.14.0</version>
+      <version>0.15.0</version>
       <scope>test</scope>
     </dependency>
   </dependencies>
