@@ -1,6 +1,6 @@
 //! Administration of any Kafka cluster: summaries, lag, settings and changes, for the command line and the web console.
 //!
-//! The types are those of the JSON output, in which fields are added, but never renamed or removed.
+//! The types are those of the JSON output, whose fields are renamed or removed only with a step in the changelog.
 //!
 //! A request on which the result depends returns its error. Any other one is a [`lookup::Lookup`], and the result says what
 //! could not be checked.

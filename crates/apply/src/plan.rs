@@ -81,7 +81,7 @@ impl Plan {
         self.has_changes() || !self.passwords.is_empty()
     }
 
-    /// The changes as a list for JSON, in which fields are added, but never renamed or removed.
+    /// The changes as a list for JSON, whose fields are renamed or removed only with a step in the changelog.
     #[must_use]
     pub fn changes(&self) -> impl Serialize {
         &self.changes

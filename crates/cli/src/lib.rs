@@ -9,7 +9,7 @@
 //! **Invariants**
 //! - Standard output contains only results. Everything else is written to standard error.
 //! - An unknown value is `-` in tables and `null` in JSON, never 0.
-//! - Fields of the JSON output are added, but never renamed or removed.
+//! - Fields of the JSON output are renamed or removed only with a step in the changelog.
 //! - A closed pipe ends a stream of records successfully. It neither interrupts a change nor hides a failure.
 //! - An option has its effect, or is rejected.
 //!

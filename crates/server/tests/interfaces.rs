@@ -1,5 +1,6 @@
-//! Interfaces on which configurations, scripts and dashboards rely: `interfaces.txt` lists them, and no entry may
-//! disappear. The entries and the references of keys and metrics come from the definitions and from a running cluster.
+//! Interfaces on which configurations, scripts and dashboards rely: `interfaces.txt` lists them, and an entry may
+//! disappear only with a step in the changelog. The entries and the references of keys and metrics come from the
+//! definitions and from a running cluster.
 
 pub mod commands;
 mod effects;
@@ -7,6 +8,7 @@ mod json;
 mod keys;
 mod metrics;
 mod quoted;
+mod removals;
 mod routes;
 
 use std::{
@@ -72,7 +74,7 @@ fn start_cluster() -> (Cluster, [u16; 3]) {
 }
 
 #[test]
-fn no_interface_disappears_and_each_new_one_is_listed() {
+fn each_new_interface_is_listed_and_each_removal_is_in_the_changelog() {
     let stored = std::fs::read_to_string(in_repository(LIST)).unwrap();
     let listed: Entries =
         stored.lines().filter(|line| !line.starts_with('#')).map(str::to_owned).collect();
@@ -86,16 +88,18 @@ fn no_interface_disappears_and_each_new_one_is_listed() {
     current.extend(metrics.series.iter().cloned());
     current.extend(json::after_failure(&mut cluster));
 
-    let gone: Vec<_> = listed.difference(&current).map(String::as_str).collect();
+    let changelog = std::fs::read_to_string(in_repository("CHANGELOG.md")).unwrap();
+    let gone = removals::unannounced(&listed, &current, &changelog);
     assert!(
         gone.is_empty(),
-        "users rely on these entries of {LIST}; keep each beside its replacement:\n{}",
+        "users rely on these entries of {LIST}. Keep each, or name it in backticks under \"Action needed\" of the \
+         next release in CHANGELOG.md:\n{}",
         gone.join("\n")
     );
     let lines: String = current.iter().map(|entry| format!("{entry}\n")).collect();
     let head = format!(
-        "# Interfaces that keep working in later releases. Remove only entries that no release has had.\n\
-         # `{UPDATE}` adds new ones.\n"
+        "# Interfaces of the next release. The removal of an entry that a release has had needs a step in the changelog.\n\
+         # `{UPDATE}` writes this file.\n"
     );
     check_file(LIST, &(head + &lines));
     check_file("docs/metrics.md", &metrics.reference());
