@@ -13,8 +13,6 @@ x-passwords: &passwords
 
 x-settings: &settings
   KAFKA_CONTROLLER_QUORUM_VOTERS: 1@node1:9093,2@node2:9093,3@node3:9093
-  KAFKA_DEFAULT_REPLICATION_FACTOR: 3
-  KAFKA_MIN_INSYNC_REPLICAS: 2
 
   # Containers use INTERNAL, and programs on this machine use HOST.
   KAFKA_LISTENERS: INTERNAL://:9092,CONTROLLER://:9093,HOST://:9094

@@ -27,6 +27,8 @@ SETTINGS = {
     "group.streams.initial.rebalance.delay.ms": 0,
     "group.share.min.record.lock.duration.ms": 1000,
     "num.partitions": 2,
+    # Kafka stores this default in each new cluster. Chronik stores it only if a file states it.
+    "min.insync.replicas": 1,
     "auto.create.topics.enable": "true",
     # The records have fixed timestamps of the past. A retention check during the test would delete them.
     "log.retention.ms": -1,

@@ -122,8 +122,11 @@ class ChronikSite(Site):
             "cluster.secret": "the-secret-of-a-cluster-in-a-test-run",
         }
         if brokers > 1:
-            # The applications continue while a node is down.
+            # The applications continue while a node is down, also with the copies of a single broker's topics.
             own["default.replication.factor"] = "3"
+        elif controllers:
+            # A new cluster would wait 30 s for further brokers.
+            own["default.replication.factor"] = "1"
 
         super().__init__(folder, brokers, {**BROKERS, **own, **settings}, controllers=controllers, has_registry=True)
         self.registry = self.brokers[0].registry_url

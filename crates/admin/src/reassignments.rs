@@ -67,7 +67,7 @@ pub fn state<'m>(metadata: &'m Metadata, name: &PartitionName) -> Option<&'m Par
     metadata.topic(&name.topic)?.partitions.get(usize::try_from(name.partition).ok()?)
 }
 
-/// `min.insync.replicas` of the topics in which a partition has, or will have, few replicas.
+/// `min.insync.replicas` of the topics in which a partition has, or will have, few replicas, unless it is a default.
 ///
 /// # Errors
 /// See [`chronik_client::Error`].
@@ -84,7 +84,9 @@ pub async fn min_in_sync(
         settings::of_topics(client, &names, Some(&[KEY]), KEY, unchecked).await?.into_iter();
     let minimum =
         |(name, all): (_, Vec<_>)| Some((name, settings::value(&all, KEY)?.parse().ok()?));
-    Ok(topics.filter_map(minimum).collect())
+    // A default follows the number of replicas.
+    let is_set = |all: &[settings::Setting]| all.iter().any(|one| one.source != "default");
+    Ok(topics.filter(|(_, all)| is_set(all)).filter_map(minimum).collect())
 }
 
 /// The partitions that accept records with `acks=all`, but would reject them while a new replica is being copied.

@@ -137,6 +137,7 @@ pub fn value<'s>(settings: &'s [Setting], key: &str) -> Option<&'s str> {
     settings.iter().find(|setting| setting.key == key)?.value.as_deref()
 }
 
+const FILE: i8 = 4;
 const DEFAULT: i8 = 5;
 
 /// The origin of a value, from Kafka's `ConfigSource`.
@@ -145,7 +146,7 @@ fn source(source: i8) -> &'static str {
         1 => "topic",
         2 => "broker",
         3 => "cluster",
-        4 => "server.properties",
+        FILE => "server.properties",
         DEFAULT => "default",
         8 => "group",
         _ => "other",
@@ -207,6 +208,33 @@ pub async fn describe(
         }));
     }
     Ok(described)
+}
+
+/// The value of a key in the file of a broker, also if another value is in force.
+pub(crate) async fn stated_in_file(client: &Client, id: i32, key: &str) -> Result<Option<String>> {
+    let target = Target::Broker(id);
+    let (resource_type, name) = target.resource();
+    let resource = DescribeConfigsResource {
+        resource_type,
+        resource_name: name.into(),
+        configuration_keys: Some(vec![key.into()]),
+    };
+    let request = DescribeConfigsRequest {
+        resources: vec![resource],
+        include_synonyms: true,
+        include_documentation: false,
+    };
+    let reply = client.broker(id).await?.call(&request).await?;
+    let response = reply.decode()?;
+
+    for result in &response.results {
+        Rejection::check(result.error_code, result.error_message.as_deref())
+            .map_err(|rejection| rejection.about(target.to_string()))?;
+    }
+    let entries = response.results.iter().flat_map(|result| &result.configs);
+    let mut synonyms = entries.flat_map(|entry| &entry.synonyms);
+    let stated = synonyms.find(|synonym| synonym.source == FILE);
+    Ok(stated.and_then(|synonym| synonym.value.as_deref()).map(str::to_owned))
 }
 
 /// The defaults of the throttles that a broker has not listed.

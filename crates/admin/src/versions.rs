@@ -1,5 +1,7 @@
 //! Versions of the nodes, feature levels of the cluster, and the end of an upgrade.
 
+pub mod stored_minimum;
+
 use std::collections::BTreeMap;
 
 use chronik_client::{Client, Connection, Rejection};

@@ -98,8 +98,8 @@ topic_table! {
         "The minimum ratio of uncompacted to total log size at which a log is compacted.";
     "min.compaction.lag.ms": Long = Some("0"), AtLeast(0), ["log.cleaner.min.compaction.lag.ms" SAME],
         "The minimum age of a record before it can be compacted.";
-    "min.insync.replicas": Int = Some("1"), AtLeast(1), ["min.insync.replicas" SAME],
-        "The minimum number of in-sync replicas for a produce request with acks=all.";
+    "min.insync.replicas": Int = Some("2"), AtLeast(1), ["min.insync.replicas" SAME],
+        "The minimum number of in-sync replicas for a produce request with acks=all. The default is 1 for a partition with fewer than three replicas.";
     "preallocate": Bool = Some("false"), Any, ["log.preallocate" SAME],
         "Accepted for compatibility: segment files are not preallocated.";
     "remote.copy.lag.bytes": Long = Some("-1"), AtLeast(-1), ["log.remote.copy.lag.bytes" SAME],

@@ -10,23 +10,22 @@ use chronik_config_keys::{
     ConfigKey, ConfigMap, DynamicScope, Layers, WriteCaching, broker_key, listener_key,
     validate_group_configs, validate_topic_configs,
 };
-use chronik_metadata::{ConfigResource, MetadataImage, RECORD_VERSION, RELEASE_14_LEVEL};
-use chronik_types::ErrorCode;
+use chronik_metadata::{
+    ConfigResource, ELR_FEATURE, MetadataImage, RECORD_VERSION, RELEASE_14_LEVEL,
+};
+use chronik_types::{ErrorCode, MinIsr};
 
 use crate::error::ApiError;
 use crate::features::{check_level, check_recovery_level};
 use crate::internal_topics::is_internal;
 use crate::options::Options;
-use crate::partition_change::ELR_FEATURE;
 use crate::topic_name::validate_topic_name;
-use crate::{cross_rack, deletions, schema_topic};
+use crate::{cross_rack, default_min_isr, deletions, schema_topic};
 
 const COPY_HEADERS: &str = "errors.deadletterqueue.copy.headers.enable";
 
 /// Kafka's limit: some messages encode the length of a value in 16 bits.
 const VALUE_CHARS_MAX: usize = i16::MAX as usize;
-
-pub(crate) const MIN_INSYNC_REPLICAS: &str = "min.insync.replicas";
 
 /// Checks the new dynamic configuration of a resource as a whole.
 pub(crate) fn check_configs(
@@ -217,7 +216,7 @@ pub(crate) fn check_min_isr(
     current: &ConfigMap,
     configs: &ConfigMap,
 ) -> Result<(), ApiError> {
-    let (old, new) = (current.get(MIN_INSYNC_REPLICAS), configs.get(MIN_INSYNC_REPLICAS));
+    let (old, new) = (current.get(MinIsr::KEY), configs.get(MinIsr::KEY));
     if old == new || image.feature(ELR_FEATURE).is_none_or(|level| level <= 0) {
         return Ok(());
     }
@@ -225,7 +224,7 @@ pub(crate) fn check_min_isr(
         ConfigResource::Broker(_) => {
             "Broker-level min.insync.replicas cannot be altered while ELR is enabled."
         }
-        ConfigResource::DefaultBroker if new.is_none() => {
+        ConfigResource::DefaultBroker if new.is_none() && !default_min_isr::can_remove(image) => {
             "Cluster-level min.insync.replicas cannot be removed while ELR is enabled."
         }
         _ => return Ok(()),

@@ -8,6 +8,7 @@ use chronik_types::{BrokerId, Monotonic, Timestamp};
 
 use crate::acknowledged::acknowledged;
 use crate::auto_rebalance::AutoRebalance;
+use crate::default_replicas::{ExpectedBrokers, Voter};
 use crate::durability::{Durability, Release, required};
 use crate::features::{AUTHORS_LEVEL, RECORD_VERSION};
 use crate::handlers::Handlers;
@@ -134,6 +135,7 @@ impl Controller {
         self.acknowledged = committed.clone();
         self.committed = committed;
         self.sessions = Sessions::new(self.options.session_timeout, now);
+        self.sessions.expected_brokers = ExpectedBrokers::new(&self.committed);
         self.balance_at = self.options.balance_interval.map(|interval| now.after(interval));
         self.auto_rebalance = AutoRebalance::new(now);
     }
@@ -144,6 +146,11 @@ impl Controller {
     /// this controller.
     pub fn set_previous_leader(&mut self, leader: BrokerId, last_contact: Monotonic) {
         self.sessions.set_previous_leader(leader, last_contact);
+    }
+
+    /// Sets the voters of the quorum. The driver calls it after each activation, and before [`Self::on_deadline`].
+    pub fn set_voters(&mut self, voters: Vec<Voter>) {
+        self.sessions.expected_brokers.set_voters(voters);
     }
 
     /// Deactivates the controller: this node no longer leads, or a proposal was rejected or lost. This

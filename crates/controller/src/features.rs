@@ -1,12 +1,13 @@
 //! Features of a cluster: the levels that this version supports, and changes of a level.
 
-use chronik_metadata::record::{Change, Config, FeatureLevel, PartitionChange};
-use chronik_metadata::{ConfigResource, FeatureRange, GroupFeature, MetadataImage, MinIsrRule};
+use chronik_metadata::record::{Change, FeatureLevel, PartitionChange};
+use chronik_metadata::{ELR_FEATURE, FeatureRange, GroupFeature, MetadataImage, MinIsrRule};
 
-use crate::config_rules::MIN_INSYNC_REPLICAS;
+use crate::default_min_isr;
+use crate::file_settings::set_applied;
 use crate::metadata_update::MetadataUpdate;
 use crate::options::Options;
-use crate::partition_change::{ELR_FEATURE, TopicRules, ids};
+use crate::partition_change::{TopicRules, ids};
 
 pub use chronik_metadata::{MAINTENANCE_LEVEL, RECORD_VERSION, RELEASE_14_LEVEL, RELEASE_15_LEVEL};
 pub use chronik_security::acl::ROLES_LEVEL;
@@ -132,13 +133,24 @@ pub fn initial_features() -> Vec<(String, i16)> {
     FEATURES.iter().map(|feature| (feature.name.to_owned(), feature.initial)).collect()
 }
 
-/// Sets the level of a feature and the configuration that it requires.
-pub(crate) fn set_level(options: &Options, update: &mut MetadataUpdate, name: &str, level: i16) {
+/// Sets the levels of features and the configuration that they require.
+pub(crate) fn set_levels<'a>(
+    options: &Options,
+    update: &mut MetadataUpdate,
+    levels: impl Iterator<Item = (&'a str, i16)>,
+) {
     let before = update.image().clone();
-    update.push(Change::FeatureLevel(FeatureLevel { name: name.to_owned(), level: level.into() }));
-    if name == ELR_FEATURE && level > 0 {
-        unify_min_isr(options, update);
+    for (name, level) in levels.filter(|(name, level)| before.feature(name).unwrap_or(0) != *level)
+    {
+        // A snapshot of a lower level has no record for these values.
+        if name == RECORD_VERSION && level < RELEASE_15_LEVEL {
+            before.applied_defaults().for_each(|(name, _)| set_applied(update, name, None));
+        }
+        let record = FeatureLevel { name: name.to_owned(), level: level.into() };
+        update.push(Change::FeatureLevel(record));
     }
+
+    default_min_isr::on_new_levels(options, update, &before);
     if MinIsrRule::of(&before) != MinIsrRule::of(update.image()) {
         apply_min_isr_rule(options, update, &before);
     }
@@ -164,27 +176,4 @@ fn apply_min_isr_rule(options: &Options, update: &mut MetadataUpdate, before: &M
             ..PartitionChange::default()
         }));
     }
-}
-
-/// Eligible leader replicas depend on `min.insync.replicas`, so all brokers must use the same value.
-/// This function sets it for the cluster and removes the values of single brokers.
-fn unify_min_isr(options: &Options, update: &mut MetadataUpdate) {
-    let set = |resource: &ConfigResource, value| {
-        Change::Config(Config {
-            resource_type: resource.wire_type().into(),
-            resource_name: resource.wire_name(),
-            name: MIN_INSYNC_REPLICAS.to_owned(),
-            value,
-        })
-    };
-    let image = update.image().clone();
-    let cluster = ConfigResource::DefaultBroker;
-    if !image.configs(&cluster).contains_key(MIN_INSYNC_REPLICAS) {
-        let value = options.number(MIN_INSYNC_REPLICAS).to_string();
-        update.push(set(&cluster, Some(value)));
-    }
-    let own = image.configured_resources().filter(|(resource, configs)| {
-        matches!(resource, ConfigResource::Broker(_)) && configs.contains_key(MIN_INSYNC_REPLICAS)
-    });
-    update.push_all(own.map(|(resource, _)| set(resource, None)));
 }

@@ -70,7 +70,9 @@ pub use report_incomplete_leader::ReportIncompleteLeader;
 pub use transfer_leadership::TransferLeadership;
 pub use update_features::{FeatureUpdate, UpdateFeatures};
 
+use crate::default_min_isr;
 use crate::deletions::Author;
+use crate::internal_topics::growth;
 use crate::metadata_update::MetadataUpdate;
 use crate::mutation_quota::MutationQuotas;
 use crate::options::Options;
@@ -107,6 +109,11 @@ impl Handlers<'_> {
                 Response::Bootstrap
             }
             Request::CreateTopics(request) => {
+                let expected = &sessions.expected_brokers;
+                if let Err(error) = expected.check(options, update.image(), now, &request.topics) {
+                    return Response::CreateTopics(Err(error));
+                }
+
                 let mut quota = mutation_quotas.of(update.image(), request.client.as_ref(), now);
                 let results = create_topics::handle(
                     options,
@@ -130,11 +137,15 @@ impl Handlers<'_> {
                 quota.throttle(Response::DeleteTopics(results))
             }
             Request::AlterConfigs(request) => {
-                Response::AlterConfigs(alter_configs::handle(options, update, &request))
+                let results = alter_configs::handle(options, update, &request);
+                default_min_isr::follow_files(options, &sessions.files, update);
+                Response::AlterConfigs(results)
             }
-            Request::IncrementalAlterConfigs(request) => Response::IncrementalAlterConfigs(
-                alter_configs::handle_incremental(options, update, &request),
-            ),
+            Request::IncrementalAlterConfigs(request) => {
+                let results = alter_configs::handle_incremental(options, update, &request);
+                default_min_isr::follow_files(options, &sessions.files, update);
+                Response::IncrementalAlterConfigs(results)
+            }
             Request::RegisterBroker(request) => Response::RegisterBroker(register_broker::handle(
                 options, sessions, update, now, request,
             )),
@@ -162,9 +173,12 @@ impl Handlers<'_> {
             Request::ElectLeaders(request) => {
                 Response::ElectLeaders(elect_leaders::handle(options, update, request))
             }
-            Request::AlterPartitionReassignments(request) => Response::AlterPartitionReassignments(
-                alter_partition_reassignments::handle(options, update, &request),
-            ),
+            Request::AlterPartitionReassignments(request) => {
+                // An internal topic that has just reached its target must be noted, before the request shrinks it.
+                growth::add_replicas(options, &sessions.files, update);
+                let results = alter_partition_reassignments::handle(options, update, &request);
+                Response::AlterPartitionReassignments(results)
+            }
             Request::UpdateFeatures(request) => {
                 Response::UpdateFeatures(update_features::handle(options, update, &request))
             }

@@ -1,12 +1,14 @@
 //! Internal topics: the topics with the state of coordinators, and those in which the cluster writes about itself.
 
+pub(crate) mod growth;
+
 use chronik_config_keys::SCHEMA_REGISTRY_MANAGED;
 use chronik_metadata::MetadataImage;
-use chronik_types::TopicId;
 use chronik_types::internal_topics::{
     AUDIT, CONSUMER_OFFSETS, HISTORY, SCHEMAS, SHARE_GROUP_STATE, TRANSACTION_STATE,
     is_internal_log,
 };
+use chronik_types::{MinIsr, TopicId};
 
 use crate::handlers::{CreatableTopic, NamedValues};
 use crate::options::Options;
@@ -160,6 +162,7 @@ pub fn event_log(options: &Options, image: &MetadataImage, topic_id: TopicId) ->
 #[must_use]
 pub fn schemas(options: &Options, image: &MetadataImage, topic_id: TopicId) -> CreatableTopic {
     let factor = replication_factor(options, "offsets.topic.replication.factor", image);
+    let min_isr = MinIsr::Unset.of(usize::try_from(factor).unwrap_or(1));
     CreatableTopic {
         name: SCHEMAS.to_owned(),
         topic_id,
@@ -168,7 +171,7 @@ pub fn schemas(options: &Options, image: &MetadataImage, topic_id: TopicId) -> C
         assignments: Vec::new(),
         configs: configs(&[
             ("cleanup.policy", "compact"),
-            ("min.insync.replicas", if factor >= 3 { "2" } else { "1" }),
+            ("min.insync.replicas", &min_isr.to_string()),
             (SCHEMA_REGISTRY_MANAGED, "true"),
             ("segment.bytes", "104857600"),
             ("unclean.leader.election.enable", "false"),
@@ -197,8 +200,8 @@ pub fn replication_factor_key(name: &str) -> &'static str {
 /// The number of brokers that are registered or expected.
 pub(crate) fn expected_brokers(options: &Options, image: &MetadataImage) -> i16 {
     // With combined roles every voter is a broker, registered or expected.
-    let is_combined = options.list("process.roles").iter().any(|role| role == "broker");
-    let voters = if is_combined { options.list("controller.quorum.voters").len() } else { 0 };
+    let voters =
+        if options.is_broker() { options.list("controller.quorum.voters").len() } else { 0 };
     i16::try_from(image.brokers().count().max(voters).max(1)).unwrap_or(i16::MAX)
 }
 

@@ -58,11 +58,14 @@ mod broker_lifecycle;
 mod config_rules;
 mod controller;
 mod cross_rack;
+mod default_min_isr;
+mod default_replicas;
 mod deletions;
 mod disk_faults;
 mod durability;
 mod error;
 mod features;
+mod file_settings;
 mod handlers;
 mod internal_topics;
 mod metadata_update;
@@ -94,6 +97,8 @@ pub mod unclean_recovery;
 pub use auto_rebalance::{REBALANCE_STATE, RebalanceState, has_automatic_moves};
 pub use config_rules::check_static_value;
 pub use controller::{Controller, NotActive, Outcome};
+pub use default_min_isr::has_implicit_minimum_of_one;
+pub use default_replicas::{AWAITS_BROKERS, Voter, unset_replication_factor};
 pub use deletions::{
     SAFEGUARD_KEYS, check_undo_level, check_unprotected, is_protected, is_saved,
     is_saved_at_deletion, safeguards,
@@ -108,6 +113,7 @@ pub use features::{
     SCHEMAS_LEVEL, SupportedFeature, TABLES_2_LEVEL, TIER_LEVEL, check_recovery_level,
     initial_features, protocol_version, supported_features,
 };
+pub use file_settings::FileSettings;
 pub use handlers::*;
 pub use internal_topics::{
     audit_log, consumer_offsets, event_log, is_internal, replication_factor_key, schemas,

@@ -88,6 +88,7 @@ pub(crate) fn place_with(
     count: i32,
     replication_factor: i16,
 ) -> Result<NewPartitions, ApiError> {
+    check_any_active(image)?;
     placement.check(replication_factor)?;
     let factor = usize::try_from(replication_factor).unwrap_or(1);
     let count = usize::try_from(count).unwrap_or(0);
@@ -104,6 +105,7 @@ pub(crate) fn assign_partitions(
     replication_factor: Option<usize>,
     partitions: Vec<Vec<BrokerId>>,
 ) -> Result<NewPartitions, ApiError> {
+    check_any_active(image)?;
     let mut factor = replication_factor;
     for (number, brokers) in (first..).zip(&partitions) {
         check_assignment(image, brokers, factor)?;
@@ -117,6 +119,16 @@ pub(crate) fn assign_partitions(
         factor = Some(brokers.len());
     }
     Ok(NewPartitions::new(image, &partitions))
+}
+
+/// No broker is active while a single node stops or starts, which says nothing about the request. Clients repeat a
+/// request after NOT_CONTROLLER, but not after Kafka's INVALID_REPLICATION_FACTOR.
+fn check_any_active(image: &MetadataImage) -> Result<(), ApiError> {
+    if image.brokers().any(|broker| broker.is_active()) {
+        return Ok(());
+    }
+    let message = "All brokers are stopping or fenced. Repeat the request when one is running.";
+    Err(ApiError::new(ErrorCode::NotController, message))
 }
 
 pub(crate) fn invalid_assignment(message: String) -> ApiError {

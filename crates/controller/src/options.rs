@@ -6,7 +6,7 @@ use std::time::Duration;
 use chronik_config_keys::{
     ConfigMap, Layers, TopicConfig, Value, WriteCaching, broker_key, topic_key,
 };
-use chronik_metadata::{ConfigResource, MetadataImage, Topic};
+use chronik_metadata::{ConfigResource, DefaultMinIsr, MetadataImage, Topic};
 use chronik_security::quota::Windows;
 use chronik_types::BrokerId;
 
@@ -28,6 +28,8 @@ pub struct Options {
     pub balance_interval: Option<Duration>,
     /// The maximum number of partitions that one request can create.
     pub partitions_per_request_max: usize,
+    /// The time for which a new cluster expects further brokers, if it cannot know their number.
+    pub brokers_wait: Duration,
 }
 
 impl Options {
@@ -40,6 +42,7 @@ impl Options {
             session_timeout: Duration::ZERO,
             balance_interval: None,
             partitions_per_request_max: 100_000,
+            brokers_wait: Duration::from_secs(30),
         };
         let timeout = options.number("broker.session.timeout.ms");
         options.session_timeout = Duration::from_millis(u64::try_from(timeout).unwrap_or(0));
@@ -58,6 +61,21 @@ impl Options {
             Some(Value::Number(number)) => number,
             _ => 0,
         }
+    }
+
+    /// The value of a numeric key, if the file of this node sets it.
+    pub(crate) fn stated_number(&self, name: &str) -> Option<i64> {
+        self.static_config.contains_key(name).then(|| self.number(name))
+    }
+
+    /// Whether this node is also a broker. The other voters are then taken to be brokers too.
+    pub(crate) fn is_broker(&self) -> bool {
+        self.list("process.roles").iter().any(|role| role == "broker")
+    }
+
+    /// `min.insync.replicas` of the topics that do not set it.
+    pub(crate) fn default_min_isr(&self, image: &MetadataImage) -> DefaultMinIsr {
+        DefaultMinIsr::new(image, self.node_id, &self.static_config)
     }
 
     /// The windows of a quota whose keys have this prefix, such as `controller.quota.window.`.

@@ -1,14 +1,14 @@
-//! Values that the cluster has stored by itself, and that differ from the configuration of a node.
+//! Values in force that differ from the configuration of a node.
 //!
-//! A cluster stores `min.insync.replicas` at its creation, and limits internal topics to the brokers of that time.
-//! A node that first ran alone would otherwise keep one copy of everything, unnoticed.
+//! The controller applies the files of the nodes to `min.insync.replicas` and to the internal topics. A difference
+//! remains if the files disagree, or if an operator has set another value.
 
-use chronik_metadata::{ConfigResource, MetadataImage};
+use chronik_metadata::{DefaultMinIsr, MetadataImage};
+use chronik_types::MinIsr;
 use chronik_types::internal_topics::{
     AUDIT, CONSUMER_OFFSETS, HISTORY, SHARE_GROUP_STATE, TRANSACTION_STATE,
 };
 
-use crate::config_rules::MIN_INSYNC_REPLICAS;
 use crate::options::Options;
 
 /// A key whose configured value is not in force.
@@ -48,12 +48,10 @@ pub fn overridden_settings(options: &Options, image: &MetadataImage) -> Vec<Over
     let count = |count: usize| i64::try_from(count).unwrap_or(i64::MAX);
     let mut overridden = Vec::new();
 
-    if options.static_config.contains_key(MIN_INSYNC_REPLICAS)
-        && let Some(stored) =
-            number(image.configs(&ConfigResource::DefaultBroker).get(MIN_INSYNC_REPLICAS))
-        && stored != options.number(MIN_INSYNC_REPLICAS)
-    {
-        overridden.push(setting(MIN_INSYNC_REPLICAS, stored, StoredIn::Cluster));
+    let DefaultMinIsr(in_force) = options.default_min_isr(image);
+    let in_force = count(in_force.shown(image.brokers().count()));
+    if options.stated_number(MinIsr::KEY).is_some_and(|stated| stated != in_force) {
+        overridden.push(setting(MinIsr::KEY, in_force, StoredIn::Cluster));
     }
 
     let is_too_low = |setting: &OverriddenSetting, possible| {
@@ -80,7 +78,7 @@ pub fn overridden_settings(options: &Options, image: &MetadataImage) -> Vec<Over
             SHARE_GROUP_STATE => "share.coordinator.state.topic.min.isr",
             _ => continue,
         };
-        let Some(stored) = number(topic.configs.get(MIN_INSYNC_REPLICAS)) else { continue };
+        let Some(stored) = number(topic.configs.get(MinIsr::KEY)) else { continue };
         let min_isr = setting(key, stored, StoredIn::MinIsr(name));
         if is_too_low(&min_isr, replicas) {
             overridden.push(min_isr);

@@ -20,16 +20,12 @@
 use chronik_config_keys::Value;
 use chronik_metadata::record::{BrokerIds, DirectoryIds, PartitionChange};
 use chronik_metadata::{
-    MetadataImage, MinIsrRule, Partition, RECORD_VERSION, RELEASE_14_LEVEL, Topic,
+    ELR_FEATURE, MetadataImage, MinIsrRule, Partition, RECORD_VERSION, RELEASE_14_LEVEL, Topic,
 };
-use chronik_types::{BrokerId, PartitionId};
+use chronik_types::{BrokerId, MinIsr, PartitionId};
 
-use crate::config_rules::MIN_INSYNC_REPLICAS;
 use crate::options::Options;
 use crate::unclean_recovery;
-
-/// The feature that enables eligible leader replicas.
-pub(crate) const ELR_FEATURE: &str = "eligible.leader.replicas.version";
 
 /// The kind of a leader election.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -45,7 +41,7 @@ pub(crate) enum Election {
 /// Topic configuration and features that affect elections.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct TopicRules {
-    min_insync_replicas: usize,
+    min_insync_replicas: MinIsr,
     min_isr_rule: MinIsrRule,
     pub(crate) unclean_election: bool,
     elr: bool,
@@ -57,13 +53,9 @@ pub(crate) struct TopicRules {
 
 impl TopicRules {
     pub(crate) fn of(options: &Options, image: &MetadataImage, topic: &Topic) -> Self {
-        let min_isr = match options.topic_value(image, topic, MIN_INSYNC_REPLICAS) {
-            Some(Value::Number(number)) => usize::try_from(number).unwrap_or(1),
-            _ => 1,
-        };
         let unclean = options.topic_value(image, topic, "unclean.leader.election.enable");
         Self {
-            min_insync_replicas: min_isr,
+            min_insync_replicas: options.default_min_isr(image).of(topic),
             min_isr_rule: MinIsrRule::of(image),
             unclean_election: unclean == Some(Value::Bool(true)),
             elr: image.feature(ELR_FEATURE).is_some_and(|level| level > 0),
@@ -208,7 +200,7 @@ impl<'a> PartitionChangeBuilder<'a> {
 
     fn min_isr(&self) -> usize {
         let limit = self.rules.min_isr_rule.limit(&self.replicas, &self.adding);
-        self.rules.min_insync_replicas.min(limit)
+        self.rules.min_insync_replicas.of(limit)
     }
 
     /// The record of the change, if anything changes.

@@ -71,14 +71,11 @@ impl Placement {
                 format!("Unable to replicate the partition {replication_factor} time(s): {why}");
             Err(ApiError::new(ErrorCode::InvalidReplicationFactor, message))
         };
-        if self.active.is_empty() && self.has_cordoned {
+        if self.active.is_empty() {
             return reject(
                 "All brokers are currently fenced, or have all their log directories cordoned."
                     .to_owned(),
             );
-        }
-        if self.active.is_empty() {
-            return reject("All brokers are currently fenced.".to_owned());
         }
         let registered = self.active.len() + self.avoided.len();
         if usize::try_from(replication_factor).is_ok_and(|wanted| wanted > registered) {
@@ -115,6 +112,32 @@ impl Placement {
             self.choose(&self.avoided, replication_factor, &mut chosen);
         }
         chosen.into_iter().map(|candidate| candidate.id).collect()
+    }
+
+    /// `existing` with active brokers added, up to `replication_factor`. As in a new topic, the preferred leader rotates
+    /// with the partition.
+    pub(crate) fn extended(
+        &self,
+        partition: usize,
+        existing: &[BrokerId],
+        replication_factor: usize,
+    ) -> Vec<BrokerId> {
+        let mut rotation = self.active.clone();
+        let start = (self.start + partition).checked_rem(rotation.len()).unwrap_or(0);
+        rotation.rotate_left(start);
+
+        let is_existing = |candidate: &Candidate| existing.contains(&candidate.id);
+        let mut chosen: Vec<_> =
+            rotation.iter().chain(&self.avoided).copied().filter(is_existing).collect();
+        let unused: Vec<_> = rotation.iter().copied().filter(|one| !is_existing(one)).collect();
+        let wanted = chosen.len() + replication_factor.saturating_sub(existing.len());
+        self.choose(&unused, wanted, &mut chosen);
+
+        let mut replicas = existing.to_vec();
+        replicas.extend(chosen.iter().filter(|one| !is_existing(one)).map(|one| one.id));
+        let position = |id: &BrokerId| rotation.iter().position(|candidate| candidate.id == *id);
+        replicas.sort_by_key(|id| position(id).unwrap_or(usize::MAX));
+        replicas
     }
 
     /// Adds candidates in order, each from the rack with the fewest replicas so far among the racks that

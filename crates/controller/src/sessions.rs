@@ -15,7 +15,9 @@ use std::time::Duration;
 use chronik_metadata::MetadataImage;
 use chronik_types::{BrokerEpoch, BrokerId, Monotonic};
 
+use crate::default_replicas::ExpectedBrokers;
 use crate::disk_faults::DiskChecks;
+use crate::file_settings::ReportedFiles;
 use crate::mutations;
 use crate::slow_disks::SlowDisks;
 
@@ -57,6 +59,8 @@ pub(crate) struct Sessions {
     fence_at: Option<Monotonic>,
     pub(crate) disk_checks: DiskChecks,
     pub(crate) slow_disks: SlowDisks,
+    pub(crate) files: ReportedFiles,
+    pub(crate) expected_brokers: ExpectedBrokers,
 }
 
 impl Sessions {
@@ -71,6 +75,8 @@ impl Sessions {
             fence_at: None,
             disk_checks: DiskChecks::default(),
             slow_disks: SlowDisks::default(),
+            files: ReportedFiles::default(),
+            expected_brokers: ExpectedBrokers::default(),
         }
     }
 

@@ -172,6 +172,19 @@ impl Cluster {
         assert!(!reply.is_fenced);
     }
 
+    /// Sends a heartbeat of a broker that has this configuration file.
+    pub(crate) fn report_file(&mut self, broker: i32, file: &[(&str, &str)]) {
+        let file = FileSettings::of(&Options::new(BrokerId(broker), Arc::new(map(file))));
+        self.send(BrokerHeartbeat { file: Some(file), ..self.heartbeat(broker) }).unwrap();
+    }
+
+    /// Activates the controller again, which forgets all that is not in the image.
+    pub(crate) fn fail_over(&mut self) {
+        let term = self.controller.term().unwrap() + 1;
+        self.controller.deactivate();
+        self.controller.activate(self.now, term, self.committed.clone());
+    }
+
     pub(crate) fn fence(&mut self, broker: i32) {
         let heartbeat = BrokerHeartbeat { wants_fence: true, ..self.heartbeat(broker) };
         assert!(self.send(heartbeat).unwrap().is_fenced);

@@ -245,7 +245,7 @@ impl Partition {
             self.update_leader(|leader| leader.on_committed(committed));
             return;
         }
-        let min_isr = self.settings().min_isr();
+        let min_isr = self.settings().min_isr;
         self.update(|current, _| {
             if let RoleState::Leader(previous) = &mut current.role {
                 previous.end();
@@ -319,7 +319,7 @@ impl Partition {
 
     pub fn set_settings(&self, settings: Arc<TopicSettings>) {
         self.log.set_config(Arc::clone(&settings.log));
-        let min_isr = settings.min_isr();
+        let min_isr = settings.min_isr;
         *self.settings.write() = settings;
         if self.is_replicated() {
             self.update_leader(|leader| leader.set_min_isr(min_isr));

@@ -37,7 +37,7 @@ pub use image::{
     Mirror, Partition, PartitionExtra, Partitions, ProducerIdBlock, ScramUser, StorageHealth,
     Table, Topic, TopicMirror,
 };
-pub use min_isr::MinIsrRule;
+pub use min_isr::{DefaultMinIsr, ELR_FEATURE, MinIsrRule};
 pub use record::{MetadataBatch, MetadataRecord};
 pub use replay::{BatchOutcome, ReplayError};
 pub use slow_replicas::SlowReplicas;

@@ -4,9 +4,54 @@
 //! leave the in-sync set eligible. Both take the limit from here: a leader with a lower minimum than the controller
 //! would acknowledge records that an eligible replica lacks.
 
-use chronik_types::BrokerId;
+use chronik_types::{BrokerId, MinIsr};
 
-use crate::{MAINTENANCE_LEVEL, MetadataImage, Partition, RECORD_VERSION, SlowReplicas};
+use crate::{
+    ConfigMap, ConfigResource, MAINTENANCE_LEVEL, MetadataImage, Partition, RECORD_VERSION,
+    RELEASE_15_LEVEL, SlowReplicas, Topic,
+};
+
+/// The feature that enables eligible leader replicas.
+pub const ELR_FEATURE: &str = "eligible.leader.replicas.version";
+
+/// `min.insync.replicas` of the topics that do not set it.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct DefaultMinIsr(pub MinIsr);
+
+impl DefaultMinIsr {
+    /// The default on the node with this configuration file.
+    #[must_use]
+    pub fn new(image: &MetadataImage, node: BrokerId, file: &ConfigMap) -> Self {
+        let of_cluster = set_in(&image.configs(&ConfigResource::DefaultBroker));
+
+        // With eligible leader replicas, all nodes need the same value. A file then counts only through the value
+        // that the controller stores for the cluster.
+        let value = if image.feature(ELR_FEATURE) > Some(0) {
+            of_cluster
+        } else {
+            let of_node = set_in(&image.configs(&ConfigResource::Broker(node)));
+            of_node.or(of_cluster).or_else(|| set_in(file))
+        };
+        value.map_or_else(|| Self::built_in(image), Self)
+    }
+
+    /// The default where nothing sets the key.
+    #[must_use]
+    pub fn built_in(image: &MetadataImage) -> Self {
+        let is_upgraded = image.feature(RECORD_VERSION) >= Some(RELEASE_15_LEVEL);
+        Self(if is_upgraded { MinIsr::Unset } else { MinIsr::Set(1) })
+    }
+
+    /// The setting of a topic.
+    #[must_use]
+    pub fn of(self, topic: &Topic) -> MinIsr {
+        set_in(&topic.configs).unwrap_or(self.0)
+    }
+}
+
+fn set_in(configs: &ConfigMap) -> Option<MinIsr> {
+    configs.get(MinIsr::KEY)?.trim().parse().ok().map(MinIsr::Set)
+}
 
 /// The replicas that limit `min.insync.replicas`.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -39,8 +84,8 @@ impl MinIsrRule {
 
     /// The number of in-sync replicas that `acks=all` needs, if `min.insync.replicas` is `configured`.
     #[must_use]
-    pub fn minimum(self, configured: usize, partition: &Partition) -> usize {
-        configured.min(self.limit(&partition.replicas, partition.adding_replicas()))
+    pub fn minimum(self, configured: MinIsr, partition: &Partition) -> usize {
+        configured.of(self.limit(&partition.replicas, partition.adding_replicas()))
     }
 
     /// As [`MinIsrRule::minimum`], raised by [`SlowReplicas::min_isr`]. With fewer in-sync replicas, the leader rejects
@@ -48,16 +93,17 @@ impl MinIsrRule {
     #[must_use]
     pub fn required(
         self,
-        configured: usize,
+        configured: MinIsr,
         image: &MetadataImage,
         partition: &Partition,
     ) -> usize {
-        self.minimum(configured.max(SlowReplicas::of(image, partition).min_isr), partition)
+        self.minimum(configured.at_least(SlowReplicas::of(image, partition).min_isr), partition)
     }
 
     /// Whether a partition would reject `acks=all` until a new replica is in sync.
     #[must_use]
-    pub fn blocks_writes_during_move(self, configured: usize, partition: &Partition) -> bool {
-        self == Self::AllReplicas && partition.replicas.len() < configured
+    pub fn blocks_writes_during_move(self, configured: MinIsr, partition: &Partition) -> bool {
+        let replicas = partition.replicas.len();
+        self == Self::AllReplicas && replicas < configured.shown(replicas)
     }
 }

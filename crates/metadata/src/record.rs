@@ -6,6 +6,7 @@
 //!
 //! Fields that can be -1 for "none" use zigzag encoding (`sint32`), so that -1 takes one byte.
 
+mod applied_default;
 mod console_session;
 mod deleted_topic;
 mod mirror;
@@ -17,6 +18,7 @@ mod tier;
 
 use chronik_types::{DirectoryId, TopicId, Uuid};
 
+pub use applied_default::AppliedDefault;
 pub use console_session::{ConsoleSession, RemoveConsoleSession};
 pub use deleted_topic::{
     ClosedLog, DeletedTopic, Forget, SavedPosition, SavedState, TopicDefinition, TopicRestore,
@@ -94,7 +96,7 @@ pub struct MetadataRecord {
     /// The change; `None` if this version does not know the record type.
     #[prost(
         oneof = "Change",
-        tags = "1, 2, 3, 4, 5, 6, 7, 8, 9, 10, 11, 12, 13, 14, 15, 16, 17, 18, 19, 20, 21, 22, 23, 24, 25, 26, 27, 28, 29, 30, 31, 32, 33, 34, 35, 36, 37, 38, 39, 40, 41, 42, 43, 44, 45, 46"
+        tags = "1, 2, 3, 4, 5, 6, 7, 8, 9, 10, 11, 12, 13, 14, 15, 16, 17, 18, 19, 20, 21, 22, 23, 24, 25, 26, 27, 28, 29, 30, 31, 32, 33, 34, 35, 36, 37, 38, 39, 40, 41, 42, 43, 44, 45, 46, 47"
     )]
     pub change: Option<Change>,
 }
@@ -246,6 +248,9 @@ pub enum Change {
     /// Removes that record.
     #[prost(message, tag = "46")]
     ForgetTopicRestore(Forget),
+    /// Sets or removes a value that the controller has taken from the files of the nodes.
+    #[prost(message, tag = "47")]
+    AppliedDefault(AppliedDefault),
 }
 
 /// A UUID.

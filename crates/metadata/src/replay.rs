@@ -150,6 +150,12 @@ impl MetadataImage {
             Change::PartitionChanges(record) => self.replay_partition_changes(record)?,
             Change::RemoveTopic(record) => self.replay_remove_topic(record.topic_id.into())?,
             Change::Config(record) => self.replay_config(record)?,
+            Change::AppliedDefault(record) => {
+                match record.value {
+                    Some(value) => self.applied_defaults.insert(record.name.clone(), value),
+                    None => self.applied_defaults.remove(&record.name),
+                };
+            }
             Change::ProducerIds(record) => {
                 self.next_producer_id = self.next_producer_id.max(record.next_producer_id);
             }

@@ -230,6 +230,9 @@ fn records(image: &MetadataImage) -> impl Iterator<Item = MetadataRecord> {
         let (wire_type, wire_name) = (resource.wire_type(), resource.wire_name());
         configs.iter().map(move |entry| config(wire_type, wire_name.clone(), entry))
     });
+    let applied_defaults = image.applied_defaults().map(|(name, value)| {
+        Change::AppliedDefault(record::AppliedDefault { name: name.to_owned(), value: Some(value) })
+    });
     let scram = image.scram_credentials();
     let scram =
         scram.map(|(user, credential)| Change::ScramCredential(scram_record(user, credential)));
@@ -242,6 +245,7 @@ fn records(image: &MetadataImage) -> impl Iterator<Item = MetadataRecord> {
         .chain(image.quorum_recovery().cloned().map(Change::QuorumRecovery))
         .chain(brokers)
         .chain(configs)
+        .chain(applied_defaults)
         .chain(key)
         .chain(scram)
         .chain(image.acls().iter().map(|acl| Change::CreateAcl((&acl).into())))

@@ -35,7 +35,7 @@ mod types;
 
 use std::time::Duration;
 
-use chronik_types::{BrokerEpoch, BrokerId, ErrorCode, LeaderEpoch, Monotonic, Offset};
+use chronik_types::{BrokerEpoch, BrokerId, ErrorCode, LeaderEpoch, MinIsr, Monotonic, Offset};
 use smallvec::SmallVec;
 
 use self::awaited_follower::AwaitedFollower;
@@ -60,7 +60,7 @@ pub struct Leader {
     partition_epoch: i32,
     /// The other replicas, in the order of the assignment.
     followers: SmallVec<FollowerProgress, 2>,
-    min_isr: usize,
+    min_isr: MinIsr,
     /// Never below the controller's [`PartitionView::min_isr_limit`] in `partition_epoch`.
     min_isr_limit: usize,
     replica_lag_time_max: Duration,
@@ -301,7 +301,7 @@ impl Leader {
     }
 
     /// Changes `min.insync.replicas`.
-    pub fn set_min_isr(&mut self, now: Monotonic, min_isr: usize) -> LeaderEffects {
+    pub fn set_min_isr(&mut self, now: Monotonic, min_isr: MinIsr) -> LeaderEffects {
         self.min_isr = min_isr;
         self.update(now)
     }
@@ -344,7 +344,7 @@ impl Leader {
     /// that is lower. The broker then rejects `acks=all`, and the high watermark does not advance.
     #[must_use]
     pub fn is_under_min_isr(&self) -> bool {
-        self.isr_len() < self.min_isr.min(self.min_isr_limit)
+        self.isr_len() < self.min_isr.of(self.min_isr_limit)
     }
 
     /// The followers, in the order of the assignment.

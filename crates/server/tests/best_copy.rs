@@ -6,7 +6,7 @@ use rustix::process::{Pid, Signal, kill_process};
 
 use crate::{program::Cluster, wait::wait_for_text};
 
-/// The default, which the test cluster changes.
+/// Lets a single replica acknowledge records.
 const ONE_REPLICA: [&str; 1] = ["min.insync.replicas=1"];
 
 /// Stops a node with SIGTERM. Without a quorum, it can end with a failure.

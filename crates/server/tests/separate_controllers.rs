@@ -33,7 +33,7 @@ fn an_automatic_topic_has_the_defaults_of_its_broker_or_else_of_the_controller()
     multi_threaded(async {
         let mut cluster = Cluster::of(1, "controller", &[]).await;
         cluster.stop_node(1).await;
-        cluster.add(1, "controller", &["num.partitions=2"]).await;
+        cluster.add(1, "controller", &["num.partitions=2", "default.replication.factor=1"]).await;
         cluster.add(2, "broker", &["num.partitions=3", "default.replication.factor=2"]).await;
         cluster.add(3, "broker", &[]).await;
 
@@ -226,7 +226,9 @@ fn a_deletion_respects_the_protection_and_the_backup_in_the_file_of_its_broker()
     let store = program::Directory::new("store-of-brokers");
     let url = format!("remote.log.storage.url=file://{}", store.0.display());
     let one_replica = "min.insync.replicas=1";
-    let mut cluster = program::Cluster::start_controller("own-defaults", 1, &[&url, one_replica]);
+    let factor = "default.replication.factor=1";
+    let mut cluster =
+        program::Cluster::start_controller("own-defaults", 1, &[&url, one_replica, factor]);
     let defaults = ["deletion.protection=true", "remote.log.backup.enable=true"];
     cluster.start_broker(2, &[&[url.as_str(), one_replica][..], &defaults].concat());
     cluster.run("topic create orders");
@@ -285,22 +287,33 @@ fn the_quorum_has_addresses_only_for_its_voters() {
 }
 
 #[test]
-fn the_cluster_says_that_internal_topics_wait_for_as_many_brokers_as_controllers() {
+fn a_new_cluster_postpones_a_topic_until_it_has_three_brokers() {
     multi_threaded(async {
-        let mut cluster = Cluster::of(2, "controller", &[]).await;
-        cluster.add(3, "broker", &[]).await;
-        let listeners = cluster.node(3).running.listeners();
-        let address = listeners[0].address.to_string();
-        let health = async || {
-            let mut command = program::isolated(env!("CARGO_BIN_EXE_chronik"));
-            command.args(["cluster", "health", "-b", &address]);
-            let output = tokio::task::spawn_blocking(move || command.output()).await;
-            String::from_utf8(output.unwrap().unwrap().stdout).unwrap()
-        };
-        wait_for_async("the problem", health, |text| text.contains("only when 2 brokers")).await;
+        let mut cluster = Cluster::of(1, "controller", &[]).await;
+        cluster.add(2, "broker", &[]).await;
 
+        let topic = MetadataRequestTopic { name: Some("orders".into()), ..Default::default() };
+        let topics = Some(vec![topic]);
+        let request =
+            MetadataRequest { topics, allow_auto_topic_creation: true, ..Default::default() };
+        let early = cluster.node(2).call(12, &request).await;
+        assert_eq!(early.topics[0].error_code, ErrorCode::LeaderNotAvailable.code());
+
+        let topic = CreatableTopic {
+            name: "orders".into(),
+            num_partitions: -1,
+            replication_factor: -1,
+            ..Default::default()
+        };
+        let request =
+            CreateTopicsRequest { topics: vec![topic], timeout_ms: 1_900, ..Default::default() };
+        let early = cluster.node(2).call(7, &request).await;
+        assert_eq!(early.topics[0].error_code, ErrorCode::RequestTimedOut.code());
+        assert!(early.topics[0].error_message.as_ref().unwrap().contains("further brokers"));
+
+        cluster.add(3, "broker", &[]).await;
         cluster.add(4, "broker", &[]).await;
-        assert_eq!(create_automatically(cluster.node(3), "__consumer_offsets").await, [2; 50]);
+        assert_eq!(create_automatically(cluster.node(2), "orders").await, [3]);
         cluster.stop().await;
     });
 }

@@ -325,15 +325,6 @@ groups:
           description: >-
             No retention or deletion applies to them. `chronik doctor` names the directories.
 
-      - alert: ChronikBrokersMissing
-        expr: max by (job) (chronik_problems{kind="brokers_missing"}) > 0
-        for: 5m
-        labels: { severity: warning }
-        annotations:
-          summary: "{{ $labels.job }}: an internal topic waits for more brokers"
-          description: >-
-            Start the other brokers, or lower the replication factors of the internal topics.
-
       - alert: ChronikUneven
         expr: max by (job) (chronik_problems{kind="uneven"}) > 0
         for: 6h

@@ -25,6 +25,9 @@ final class NodeProperties {
         "worker.threads", "1",
         "journal.file.bytes", "16777216",
         "journal.max.bytes", "134217728",
+        // Kafka's defaults, on which the tests of replicas and of configurations rely.
+        "default.replication.factor", "1",
+        "min.insync.replicas", "1",
         // Kafka's default, on which the timing of the tests relies.
         "broker.session.timeout.ms", "9000");
 

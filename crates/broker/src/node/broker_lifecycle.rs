@@ -24,9 +24,9 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use chronik_controller::{
-    ApiError, BrokerHeartbeat, BrokerHeartbeatReply, CORDON_LEVEL, MAINTENANCE_LEVEL,
-    OPERATIONS_LEVEL, RECORD_VERSION, RECOVERY_LEVEL, RegisterBroker, Request, Response,
-    supported_features,
+    ApiError, BrokerHeartbeat, BrokerHeartbeatReply, CORDON_LEVEL, FileSettings, MAINTENANCE_LEVEL,
+    OPERATIONS_LEVEL, RECORD_VERSION, RECOVERY_LEVEL, RELEASE_15_LEVEL, RegisterBroker, Request,
+    Response, supported_features,
 };
 use chronik_core::controller::{ControllerError, ControllerHandle};
 use chronik_core::node::options::Options;
@@ -262,6 +262,8 @@ impl Lifecycle {
                 && self.metadata.image().feature(RECORD_VERSION) >= Some(CORDON_LEVEL),
             ignores_case: self.storage.ignores_case()
                 && self.metadata.image().feature(RECORD_VERSION) >= Some(MAINTENANCE_LEVEL),
+            file: (self.metadata.image().feature(RECORD_VERSION) >= Some(RELEASE_15_LEVEL))
+                .then(|| FileSettings::of(&self.options.controller())),
             ..BrokerHeartbeat::new(self.options.node_id, epoch)
         }));
         // After this time, the session of the broker has expired.

@@ -124,6 +124,10 @@ fn describe(change: &Change, image: &MetadataImage) -> String {
                 if one.resource_name.is_empty() { "all brokers" } else { &one.resource_name };
             format!("{} {} of {resource}", verb(one.value.is_some()), one.name)
         }
+        Change::AppliedDefault(one) => match one.value {
+            Some(value) => format!("Took {value} for {} from the files of the nodes", one.name),
+            None => format!("Stopped taking {} from the files of the nodes", one.name),
+        },
         Change::ProducerIds(one) => format!(
             "Gave the producer IDs below {} to broker {}",
             one.next_producer_id, one.broker_id

@@ -193,6 +193,19 @@ fn all(g: impl Fn() -> Samples, version: u32) -> Vec<Sample> {
         latency.store_replication_nodes = vec![3];
         all.push(sample(kind::LATENCY, "store replication", &latency, version));
     }
+    if version >= 15 {
+        let file = chronik_controller::FileSettings {
+            min_isr: Some(1),
+            offsets_replicas: 2,
+            transaction_replicas: 3,
+            transaction_min_isr: 4,
+            share_replicas: 5,
+            share_min_isr: 6,
+        };
+        let request = Request::BrokerHeartbeat(BrokerHeartbeat { file: Some(file), ..heartbeat() });
+        let request = ForwardedRequest { timeout_ms: 1500, acls: None, request };
+        all.push(sample(kind::FORWARD, "file settings", &request, version));
+    }
     for n in 0..REQUESTS {
         let request = samples::request(n, &mut g());
         let name = variant(&request);

@@ -7,8 +7,7 @@ use std::time::Duration;
 use chronik_config_keys::ConfigMap;
 use chronik_core::problem::{Kind, Problem, Severity};
 use chronik_core::tasks;
-use chronik_metadata::MetadataImage;
-use chronik_monitoring::metrics::image::MinIsr;
+use chronik_metadata::{DefaultMinIsr, MetadataImage};
 use chronik_monitoring::problems::announcement::{Announcement, Announcer};
 use chronik_monitoring::problems::diagnosis::{Contact, Evidence, Response, diagnose};
 use chronik_monitoring::problems::kinds::{DISK_FULL, DISK_STALLED, NODE_DOWN};
@@ -58,7 +57,7 @@ fn list(
         image,
         is_in_sync: partitions::are_in_sync(image),
         uneven: None,
-        min_isr: &MinIsr::new(image, observer, &ConfigMap::new()),
+        min_isr: DefaultMinIsr::new(image, observer, &ConfigMap::new()),
     })
 }
 

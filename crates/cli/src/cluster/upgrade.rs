@@ -1,5 +1,7 @@
 //! `chronik cluster versions` and `chronik cluster finish-upgrade`.
 
+mod stored_minimum;
+
 use chronik_admin::{
     acls::review::{self, Notice},
     explanation::explain,
@@ -88,13 +90,23 @@ pub(super) async fn finish(context: &Context, args: &FinishArgs) -> Result<()> {
     let changes = versions.pending().map(change).collect::<Vec<_>>().join(", ");
     raise(&client, &versions, true).await?;
     warn(&entries_to_review(&client).await);
+    let minimum = stored_minimum::predict(&client, &versions).await;
     if args.dry_run {
-        return context.output.message(&format!("Would raise {changes}.\n"));
+        let effect = stored_minimum::dry_run(context, &client, minimum.as_ref()).await?;
+        return context.output.message(&format!("Would raise {changes}.\n{effect}"));
     }
-    let effect = format!("Raise {changes}. Afterwards, no node can go back to an older version.");
+
+    let mut effect =
+        format!("Raise {changes}. Afterwards, no node can go back to an older version.");
+    if let Some(minimum) = &minimum {
+        effect = format!("{effect} {}", stored_minimum::effect(minimum));
+    }
     context.confirm_loss(&effect, "finish", args.yes)?;
+
+    stored_minimum::await_in_sync_replicas(context, &client, minimum.as_ref()).await?;
     raise(&client, &versions, false).await?;
-    context.output.message(&format!("Raised {changes}. The upgrade is finished.\n"))
+    let result = stored_minimum::await_result(context, &client, minimum.as_ref()).await?;
+    context.output.message(&format!("Raised {changes}. The upgrade is finished.\n{result}"))
 }
 
 /// The end of an upgrade changes the effect of some stored entries.

@@ -56,8 +56,8 @@ broker_table! { CLUSTER;
         "The interval between two checks of the leader balance.";
     "unclean.leader.election.enable": Bool = Some("false"), Any, ClusterWide,
         "Allow the election of a replica that is not in sync when no in-sync replica is available; records can be lost.";
-    "default.replication.factor": Int = Some("1"), Any, ReadOnly,
-        "The replication factor of topics that are created without one.";
+    "default.replication.factor": Int = Some("3"), Any, ReadOnly,
+        "The replication factor of topics that are created without one. The default is limited to the number of brokers.";
     "num.partitions": Int = Some("1"), AtLeast(1), ReadOnly,
         "The number of partitions of topics that are created without one.";
     "auto.create.topics.enable": Bool = Some("true"), Any, ReadOnly,

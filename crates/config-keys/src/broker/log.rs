@@ -94,6 +94,6 @@ broker_table! { LOG;
         "The lz4 level when the broker compresses.";
     "compression.zstd.level": Int = Some("3"), Between(-131072.0, 22.0), ClusterWide,
         "The zstd level when the broker compresses.";
-    "min.insync.replicas": Int = Some("1"), AtLeast(1), ClusterWide,
-        "The minimum number of in-sync replicas for a produce request with acks=all.";
+    "min.insync.replicas": Int = Some("2"), AtLeast(1), ClusterWide,
+        "The minimum number of in-sync replicas for a produce request with acks=all. The default is 1 for a partition with fewer than three replicas.";
 }

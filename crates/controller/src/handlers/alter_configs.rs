@@ -10,9 +10,10 @@ use chronik_config_keys::{
 };
 use chronik_metadata::ConfigResource;
 use chronik_metadata::record::{BrokerIds, Change, Config, PartitionChange};
-use chronik_types::{BrokerId, ErrorCode};
+use chronik_types::{BrokerId, ErrorCode, MinIsr};
 
-use crate::config_rules::{MIN_INSYNC_REPLICAS, check_configs, check_min_isr};
+use crate::config_rules::{check_configs, check_min_isr};
+use crate::default_min_isr;
 use crate::error::ApiError;
 use crate::handlers::NamedValues;
 use crate::metadata_update::MetadataUpdate;
@@ -78,7 +79,11 @@ pub(super) fn handle(
             check_names(configs.iter().map(|(name, value)| (name.as_str(), value.is_some())))?;
             let set =
                 configs.iter().filter_map(|(name, value)| Some((name.clone(), value.clone()?)));
-            replace_configs(options, update, resource, &set.collect())
+            replace_configs(options, update, resource, &set.collect())?;
+
+            let names = configs.iter().map(|(name, _)| name.as_str());
+            default_min_isr::on_request(update, &config_resource(resource)?, names);
+            Ok(())
         },
     )
 }
@@ -101,7 +106,11 @@ pub(super) fn handle_incremental(
             for change in changes {
                 apply(&target, &mut configs, change)?;
             }
-            replace_configs(options, update, resource, &configs)
+            replace_configs(options, update, resource, &configs)?;
+
+            let names = changes.iter().map(|change| change.name.as_str());
+            default_min_isr::on_request(update, &target, names);
+            Ok(())
         },
     )
 }
@@ -237,7 +246,7 @@ fn replace_configs(
         changed.insert(name.as_str());
         update.push(record(&target, name, None));
     }
-    if changed.contains(MIN_INSYNC_REPLICAS) {
+    if changed.contains(MinIsr::KEY) {
         clear_eligible_replicas(update, &target);
     }
     Ok(())

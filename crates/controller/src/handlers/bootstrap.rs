@@ -3,7 +3,7 @@
 use chronik_metadata::record::{Change, ClusterId};
 use chronik_types::Uuid;
 
-use crate::features::set_level;
+use crate::features::set_levels;
 use crate::handlers::alter_scram_credentials::{self, ScramChange};
 use crate::metadata_update::MetadataUpdate;
 use crate::options::Options;
@@ -29,9 +29,7 @@ pub(super) fn handle(options: &Options, update: &mut MetadataUpdate, request: &B
     }
     let cluster_id = request.cluster_id.to_string();
     update.push(Change::ClusterId(ClusterId { cluster_id }));
-    for (name, level) in request.features.iter().filter(|(_, level)| *level != 0) {
-        set_level(options, update, name, *level);
-    }
+    set_levels(options, update, request.features.iter().map(|(name, level)| (&**name, *level)));
     for user in &request.users {
         alter_scram_credentials::set(update, user, &request.unknown_user_key);
     }

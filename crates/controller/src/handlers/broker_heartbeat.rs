@@ -5,8 +5,11 @@ use chronik_metadata::record::{BrokerIdAndEpoch, Change};
 use chronik_types::{BrokerEpoch, BrokerId, ErrorCode, Monotonic};
 
 use crate::broker_lifecycle::{check_epoch, fence, move_leaderships_away, unfence};
+use crate::default_min_isr;
 use crate::disk_faults;
 use crate::error::ApiError;
+use crate::file_settings::FileSettings;
+use crate::internal_topics::growth;
 use crate::metadata_update::MetadataUpdate;
 use crate::options::Options;
 use crate::outage;
@@ -42,6 +45,8 @@ pub struct BrokerHeartbeat {
     pub sync_micros: Option<u64>,
     /// Whether that time has been above [`crate::SLOW_SYNC_TIME`] for seconds, also without bulk writes.
     pub disk_slow: bool,
+    /// The settings for replicas in the file of the broker. Set from [`crate::RELEASE_15_LEVEL`] on.
+    pub file: Option<FileSettings>,
 }
 
 impl BrokerHeartbeat {
@@ -62,6 +67,7 @@ impl BrokerHeartbeat {
             ignores_case: false,
             sync_micros: None,
             disk_slow: false,
+            file: None,
         }
     }
 }
@@ -91,6 +97,14 @@ pub(super) fn handle(
     let Some(broker) = update.image().broker(id).cloned() else {
         return Err(ApiError::bare(ErrorCode::BrokerIdNotRegistered));
     };
+
+    sessions.expected_brokers.on_heartbeat(now);
+    if let Some(file) = request.file {
+        sessions.files.report(id, file);
+        default_min_isr::follow_files(options, &sessions.files, update);
+        growth::add_replicas(options, &sessions.files, update);
+    }
+
     let stops = request.wants_shutdown || broker.in_controlled_shutdown;
     let leaves_partitions =
         stops || request.wants_fence || request.disk_full || request.disk_stalled;

@@ -8,9 +8,10 @@ use chronik_config_keys::ConfigMap;
 use chronik_metadata::record::{Change, Config, Topic as TopicRecord};
 use chronik_metadata::{ConfigResource, MetadataImage, Topic};
 use chronik_types::internal_topics::{KAFKA_METADATA_TOPIC, METADATA_TOPIC, SCHEMAS};
-use chronik_types::{BrokerId, ErrorCode, PartitionId, TopicId};
+use chronik_types::{BrokerId, ErrorCode, MinIsr, PartitionId, TopicId};
 
 use crate::config_rules::check_topic_caching;
+use crate::default_replicas::default_replication_factor;
 use crate::error::ApiError;
 use crate::handlers::NamedValues;
 use crate::internal_topics::is_internal;
@@ -155,7 +156,7 @@ pub(super) fn create_topic(
 ) -> Result<CreatedTopic, ApiError> {
     if let Some(existing) = already_created(update.image(), topic) {
         let resolved = topic_configs.resolve(options, update.image(), &existing.configs);
-        return Ok(describe(existing, resolved.described));
+        return Ok(describe(options, update.image(), existing, resolved.described));
     }
     check_name(update.image(), &topic.name)?;
     if topic.topic_id.is_zero() || update.image().topic(topic.topic_id).is_some() {
@@ -187,7 +188,7 @@ pub(super) fn create_topic(
     }
     update.push(new.into_change(topic_id, 0, leader_epoch));
     match update.image().topic(topic.topic_id) {
-        Some(created) => Ok(describe(created, resolved.described)),
+        Some(created) => Ok(describe(options, update.image(), created, resolved.described)),
         None => Err(ApiError::bare(ErrorCode::UnknownServerError)),
     }
 }
@@ -294,7 +295,7 @@ fn partitions(
         count => count,
     };
     let factor = match topic.replication_factor {
-        -1 => i16::try_from(options.number("default.replication.factor")).unwrap_or(1),
+        -1 => default_replication_factor(options, image),
         factor => factor,
     };
     if is_internal(&topic.name) {
@@ -322,8 +323,25 @@ fn in_order(topic: &CreatableTopic) -> Result<Vec<Vec<BrokerId>>, ApiError> {
     Ok(by_number.into_values().collect())
 }
 
-fn describe(topic: &Topic, configs: Arc<[EffectiveConfig]>) -> CreatedTopic {
+fn describe(
+    options: &Options,
+    image: &MetadataImage,
+    topic: &Topic,
+    mut configs: Arc<[EffectiveConfig]>,
+) -> CreatedTopic {
     let factor = topic.partitions.get(0).map_or(0, |partition| partition.replicas.len());
+
+    // The cached values do not depend on the number of replicas, but this one can.
+    let min_isr = options.default_min_isr(image).of(topic).shown(factor).to_string();
+    let is_outdated = |config: &EffectiveConfig| {
+        config.name == MinIsr::KEY && config.value.as_deref() != Some(&min_isr)
+    };
+    if let Some(at) = configs.iter().position(is_outdated)
+        && let Some(config) = Arc::make_mut(&mut configs).get_mut(at)
+    {
+        config.value = Some(min_isr.into());
+    }
+
     CreatedTopic {
         topic_id: topic.id,
         num_partitions: i32::try_from(topic.partitions.len()).unwrap_or(i32::MAX),

@@ -1,16 +1,15 @@
 //! UpdateFeatures: changes feature levels atomically.
 
-use chronik_metadata::MetadataImage;
+use chronik_metadata::{ELR_FEATURE, MetadataImage};
 use chronik_types::ErrorCode;
 
 use crate::error::ApiError;
 use crate::features::{
-    FEATURES, METADATA_VERSION, MIRRORS_LEVEL, RECORD_VERSION, ROLES_LEVEL, TIER_LEVEL, set_level,
+    FEATURES, METADATA_VERSION, MIRRORS_LEVEL, RECORD_VERSION, ROLES_LEVEL, TIER_LEVEL, set_levels,
 };
 use crate::handlers::CONSOLE_SESSIONS_LEVEL;
 use crate::metadata_update::MetadataUpdate;
 use crate::options::Options;
-use crate::partition_change::ELR_FEATURE;
 
 /// The lowest `metadata.version` that supports eligible leader replicas: Kafka's 4.0-IV1.
 const ELR_NEEDS_METADATA_VERSION: i16 = 23;
@@ -56,10 +55,8 @@ pub(super) fn handle(
             let removals = update.image().console_sessions().removals();
             update.push_all(removals);
         }
-        if update.image().feature(&change.name).unwrap_or(0) != change.level {
-            set_level(options, update, &change.name, change.level);
-        }
     }
+    set_levels(options, update, request.updates.iter().map(|change| (&*change.name, change.level)));
     Ok(())
 }
 
@@ -159,7 +156,6 @@ mod tests {
     use chronik_metadata::ConfigResource;
 
     use super::*;
-    use crate::config_rules::MIN_INSYNC_REPLICAS;
     use crate::features::initial_features;
     use crate::request::{Request, Response};
     use crate::testing::{Cluster, error_of};
@@ -180,7 +176,7 @@ mod tests {
         assert_eq!(cluster.committed.feature(ELR_FEATURE), Some(1));
         assert_eq!(cluster.committed.feature(METADATA_VERSION), Some(33));
         let configs = cluster.committed.configs(&ConfigResource::DefaultBroker);
-        assert_eq!(configs.get(MIN_INSYNC_REPLICAS).map(String::as_str), Some("2"));
+        assert_eq!(configs.get("min.insync.replicas").map(String::as_str), Some("2"));
     }
 
     #[test]

@@ -51,7 +51,7 @@ fn run(
     };
     let rules = TopicRules {
         min_isr_rule: MinIsrRule::WithoutAddingReplicas,
-        min_insync_replicas: 2,
+        min_insync_replicas: MinIsr::Set(2),
         unclean_election: scenario.unclean,
         elr: scenario.elr_on,
         compares_logs: false,

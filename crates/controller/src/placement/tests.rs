@@ -73,7 +73,8 @@ fn too_few_brokers_are_rejected_with_kafkas_errors() {
     let image = cluster(&[(1, "")], &[1]);
     assert_eq!(
         message(&image, 1).message.unwrap(),
-        "Unable to replicate the partition 1 time(s): All brokers are currently fenced."
+        "Unable to replicate the partition 1 time(s): All brokers are currently fenced, or have all their log \
+         directories cordoned."
     );
     assert_eq!(message(&image, 1).code, ErrorCode::InvalidReplicationFactor);
 }

@@ -1,7 +1,8 @@
 use chronik_types::{BrokerEpoch, ErrorCode};
 
+use chronik_metadata::ELR_FEATURE;
+
 use super::*;
-use crate::partition_change::ELR_FEATURE;
 use crate::testing::{Cluster, brokers, directory};
 use crate::{
     AlterPartitionReassignments, BrokerHeartbeat, ElectLeaders, ElectionType, ReassignPartition,

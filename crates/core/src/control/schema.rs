@@ -122,7 +122,11 @@ messages! {
     struct BrokerHeartbeat {
         1 = broker_id, 2 = broker_epoch, 3 = is_caught_up, 4 = wants_fence, 5 = wants_shutdown,
         6 = disk_full, 7 = disk_stalled, 8 = disk_was_stalled, 9 = has_crashed, 10 = cordoned,
-        11 = ignores_case, 12 = sync_micros, 13 = disk_slow,
+        11 = ignores_case, 12 = sync_micros, 13 = disk_slow, 14 = file,
+    }
+    struct FileSettings {
+        1 = min_isr, 2 = offsets_replicas, 3 = transaction_replicas, 4 = transaction_min_isr,
+        5 = share_replicas, 6 = share_min_isr,
     }
     struct BrokerHeartbeatReply { 1 = is_caught_up, 2 = is_fenced, 3 = should_shut_down }
     struct CreateAcls { 1 = acls }

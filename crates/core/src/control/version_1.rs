@@ -218,7 +218,7 @@ layouts! {
     struct AlterScramCredentials { changes, unknown_user_key }
     struct ScramChange { user, mechanism, credential }
     struct Bootstrap { cluster_id, features, users, unknown_user_key }
-    struct BrokerHeartbeat { broker_id, broker_epoch, is_caught_up, wants_fence, wants_shutdown; disk_full; disk_stalled; disk_was_stalled; has_crashed; cordoned; ignores_case; sync_micros; disk_slow }
+    struct BrokerHeartbeat { broker_id, broker_epoch, is_caught_up, wants_fence, wants_shutdown; disk_full; disk_stalled; disk_was_stalled; has_crashed; cordoned; ignores_case; sync_micros; disk_slow; file }
     struct BrokerHeartbeatReply { is_caught_up, is_fenced, should_shut_down }
     struct CreateAcls { acls }
     struct DeleteAcls { filters }

@@ -5,9 +5,9 @@
 
 use std::collections::VecDeque;
 
-use chronik_controller::{Durability, LeaderGate, Release, Response};
+use chronik_controller::{Durability, LeaderGate, Release, Response, Voter};
 use chronik_raft::{Leadership, Lease, ProposeError};
-use chronik_types::{Monotonic, Offset};
+use chronik_types::{BrokerId, Monotonic, Offset};
 use futures_util::future::BoxFuture;
 use futures_util::stream::FuturesOrdered;
 use futures_util::{FutureExt, StreamExt};
@@ -85,6 +85,7 @@ impl ActiveController {
     /// Runs until the deactivation.
     pub async fn run(mut self, runtime: &mut ControllerRuntime) -> Deactivation {
         self.update_lease(runtime);
+        runtime.controller.set_voters(Self::voters(runtime));
         loop {
             self.handle_batch(runtime);
             if let Err(reason) = self.propose(runtime).await {
@@ -110,6 +111,7 @@ impl ActiveController {
                 Event::ControllerDeadline => {
                     let now = runtime.env.clock.monotonic();
                     Self::hand_over_if_suspect(runtime, now);
+                    runtime.controller.set_voters(Self::voters(runtime));
                     runtime.controller.on_deadline(now);
                 }
                 Event::SuspicionsChanged => Self::fence_crashed(runtime),
@@ -117,11 +119,25 @@ impl ActiveController {
         }
     }
 
-    /// Transfers the leadership if the brokers do not reach this node, and the other voters can do without it.
-    fn hand_over_if_suspect(runtime: &mut ControllerRuntime, now: Monotonic) {
+    /// The other members of the quorum that have answered this node recently.
+    fn responding_followers(runtime: &ControllerRuntime) -> Vec<BrokerId> {
         let mut followers = runtime.metadata.followers();
         followers.retain(|one| one.last_contact.is_some_and(|ago| ago < runtime.lease_time));
-        let responding: Vec<_> = followers.iter().map(|follower| follower.node_id).collect();
+        followers.iter().map(|follower| follower.node_id).collect()
+    }
+
+    fn voters(runtime: &ControllerRuntime) -> Vec<Voter> {
+        let me = runtime.controller.options().node_id;
+        let responding = Self::responding_followers(runtime);
+        let voter = |id| Voter { id, is_running: id == me || responding.contains(&id) };
+
+        let members = runtime.metadata.members();
+        members.iter().filter(|member| member.voter).map(|member| voter(member.node_id)).collect()
+    }
+
+    /// Transfers the leadership if the brokers do not reach this node, and the other voters can do without it.
+    fn hand_over_if_suspect(runtime: &mut ControllerRuntime, now: Monotonic) {
+        let responding = Self::responding_followers(runtime);
         let mut voters = runtime.metadata.members();
         voters.retain(|member| member.voter);
         let others = voters.iter().filter(|voter| responding.contains(&voter.node_id)).count();

@@ -3,7 +3,9 @@
 use std::str::FromStr;
 use std::time::Duration;
 
-use chronik_controller::{CreatableTopic, CreateTopics, Request, Response, replication_factor_key};
+use chronik_controller::{
+    AWAITS_BROKERS, CreatableTopic, CreateTopics, Request, Response, replication_factor_key,
+};
 use chronik_types::internal_topics::{
     AUDIT, HISTORY, SCHEMAS, SHARE_GROUP_STATE, TRANSACTION_STATE,
 };
@@ -14,9 +16,6 @@ use crate::controller::ControllerError;
 
 /// Timeout for automatic topic creation.
 pub const AUTO_CREATE_TIMEOUT: Duration = Duration::from_secs(15);
-
-/// The time after its start in which a broker with separate controllers expects further brokers.
-const OTHER_BROKERS_WAIT: Duration = Duration::from_secs(30);
 
 /// Creates a topic of this cluster, such as `__consumer_offsets`. The caller repeats this until the topic exists.
 pub async fn create_internal_topic(core: &Core, name: &str) {
@@ -68,7 +67,7 @@ async fn create(core: &Core, topic: CreatableTopic) {
 
 /// The definition of a topic of this cluster; `None` while it should wait for further brokers.
 pub fn internal_topic(core: &Core, name: &str) -> Option<CreatableTopic> {
-    if awaited_brokers(core, name).is_some() || expects_more_brokers(core, name) {
+    if expects_more_brokers(core, name) {
         return None;
     }
 
@@ -86,31 +85,25 @@ pub fn internal_topic(core: &Core, name: &str) -> Option<CreatableTopic> {
     })
 }
 
-/// The number of brokers without which this broker does not create an internal topic, if fewer have registered.
+/// Whether a broker that has just started waits for further brokers, before it creates an internal topic.
 ///
-/// The replicas of such a topic are limited to the brokers, so a waiting client would leave all offsets on the broker
-/// that has started first. As with combined roles, a cluster is taken to get as many brokers as it has voters.
-pub fn awaited_brokers(core: &Core, name: &str) -> Option<usize> {
-    if core.options.cluster.roles.controller {
-        return None;
-    }
-    let voters = core.metadata.members().iter().filter(|member| member.voter).count();
-    let awaited = wanted_replicas(core, name).min(voters);
-    (core.image().brokers().count() < awaited).then_some(awaited)
-}
-
-/// One separate controller says nothing about the brokers, but a replication factor in the file does. A single broker
-/// can have such a file too, so this wait ends.
+/// The replicas of such a topic are limited to the brokers, and separate controllers do not know their number. A
+/// replication factor in the file suggests it, and otherwise the number of voters. The cluster can also stay smaller,
+/// so the wait ends. The topic then gains its replicas when further brokers join.
 fn expects_more_brokers(core: &Core, name: &str) -> bool {
-    let wait = core.options.scaled(OTHER_BROKERS_WAIT);
-    let is_new = core.joined_at.get().is_none_or(|joined| core.now().since(*joined) < wait);
-    let is_explicit = core.options.static_configs.contains_key(replication_factor_key(name));
-    let has_fewer = core.image().brokers().count() < wanted_replicas(core, name);
-    !core.options.cluster.roles.controller && is_new && is_explicit && has_fewer
-}
+    let options = core.options.controller();
+    let since_join = core.joined_at.get().map(|joined| core.now().since(*joined));
+    if core.options.cluster.roles.controller || since_join >= Some(options.brokers_wait) {
+        return false;
+    }
 
-fn wanted_replicas(core: &Core, name: &str) -> usize {
-    usize::try_from(core.options.controller().number(replication_factor_key(name))).unwrap_or(1)
+    let key = replication_factor_key(name);
+    let mut expected = usize::try_from(options.number(key)).unwrap_or(1);
+    if !core.options.static_configs.contains_key(key) {
+        let voters = core.metadata.members().iter().filter(|member| member.voter).count();
+        expected = expected.min(voters);
+    }
+    core.image().brokers().count() < expected
 }
 
 pub fn log_failures(response: Result<Response, ControllerError>) {
@@ -123,6 +116,9 @@ pub fn log_failures(response: Result<Response, ControllerError>) {
                     tracing::warn!(topic = result.name, %error, "failed to create a topic automatically");
                 }
             }
+        }
+        Ok(Response::CreateTopics(Err(error))) if error.code == AWAITS_BROKERS => {
+            tracing::info!(%error, "postponed the automatic creation of topics");
         }
         Ok(Response::CreateTopics(Err(error))) => {
             tracing::warn!(%error, "failed to create topics automatically");

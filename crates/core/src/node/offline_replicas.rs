@@ -132,7 +132,7 @@ fn offline(core: &Core, image: &MetadataImage, hands_over: bool) -> BTreeSet<Top
 
     let is_spare = |tp: &TopicPartition| {
         image.topic(tp.topic_id).zip(image.partition(*tp)).is_some_and(|(topic, state)| {
-            let configured = core.partitions.settings_of(image, topic).min_isr();
+            let configured = core.partitions.settings_of(image, topic).min_isr;
             let needed = MinIsrRule::of(image).minimum(configured, state);
             state.isr.iter().filter(|member| **member != me).count() >= needed
         })

@@ -156,6 +156,8 @@ impl Options {
 
     /// The options of the controller.
     pub fn controller(&self) -> chronik_controller::Options {
-        chronik_controller::Options::new(self.node_id, Arc::clone(&self.static_configs))
+        let options =
+            chronik_controller::Options::new(self.node_id, Arc::clone(&self.static_configs));
+        chronik_controller::Options { brokers_wait: self.scaled(options.brokers_wait), ..options }
     }
 }

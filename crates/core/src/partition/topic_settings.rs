@@ -8,12 +8,12 @@ use chronik_config_keys as keys;
 use chronik_config_keys::{ConfigMap, Layers, TopicConfig};
 use chronik_controller::{check_recovery_level, is_internal};
 use chronik_log::{LogConfig, WriteCaching};
-use chronik_metadata::{ConfigResource, MetadataImage, Topic};
+use chronik_metadata::{ConfigResource, DefaultMinIsr, MetadataImage, Topic};
 use chronik_protocol::batch::TimestampType;
 use chronik_protocol::compression::CompressionType;
 use chronik_protocol::validate::{BatchRules, TopicCompression};
 use chronik_types::internal_topics::SHARE_GROUP_STATE;
-use chronik_types::{BrokerId, Timestamp, TopicId};
+use chronik_types::{BrokerId, MinIsr, Timestamp, TopicId};
 use parking_lot::RwLock;
 
 use crate::feature::FeatureList;
@@ -29,6 +29,7 @@ pub struct TopicSettings {
     pub log: Arc<LogConfig>,
     /// The effective configuration.
     pub config: TopicConfig,
+    pub min_isr: MinIsr,
     /// Whether only brokers write to the topic.
     pub internal: bool,
     pub mode: TopicMode,
@@ -41,6 +42,7 @@ pub struct TopicSettings {
 impl TopicSettings {
     fn new(
         config: TopicConfig,
+        min_isr: MinIsr,
         internal: bool,
         mode: TopicMode,
         throttled: ThrottledReplicas,
@@ -85,12 +87,15 @@ impl TopicSettings {
             file_delete_delay_ms: config.file_delete_delay_ms,
         };
 
-        Self { log: Arc::new(log), config, internal, mode, throttled, decompressed_batch_max_bytes }
-    }
-
-    /// `min.insync.replicas`.
-    pub fn min_isr(&self) -> usize {
-        usize::try_from(self.config.min_insync_replicas).unwrap_or(1)
+        Self {
+            log: Arc::new(log),
+            config,
+            min_isr,
+            internal,
+            mode,
+            throttled,
+            decompressed_batch_max_bytes,
+        }
     }
 
     /// The rules for a batch from a client.
@@ -212,6 +217,7 @@ impl SettingsSource {
         let mode = self.mode(image, topic, &config);
         let settings = TopicSettings::new(
             config,
+            DefaultMinIsr::new(image, self.node_id, &self.static_broker).of(topic),
             internal,
             mode,
             ThrottledReplicas::new(topic),

@@ -28,7 +28,7 @@ use chronik_tier::{Cause, CauseKind};
 use chronik_types::internal_topics::{
     CONSUMER_OFFSETS, SCHEMAS, TRANSACTION_STATE, is_internal_log,
 };
-use chronik_types::{ErrorCode, PartitionId, TopicId, TopicPartition, Uuid};
+use chronik_types::{ErrorCode, MinIsr, PartitionId, TopicId, TopicPartition, Uuid};
 use futures_util::future::join_all;
 
 use super::{CONTROLLER_TIMEOUT, catalogs, store_error, takeover};
@@ -276,6 +276,9 @@ fn settings(tier: &Tier, catalog: &Catalog) -> impl Iterator<Item = Request> + u
             configs.iter().filter(|(key, _)| *key != BACKUP).map(|(key, value)| set(key, value));
         match resource {
             ConfigResource::DefaultBroker => {
+                // This cluster would take that value for the choice of an operator.
+                let omits_min_isr = chronik_controller::has_implicit_minimum_of_one(&catalog.image);
+                let changes = changes.filter(|change| !omits_min_isr || change.name != MinIsr::KEY);
                 requests.extend(changes.map(|change| vec![(name.clone(), vec![change])]))
             }
             ConfigResource::Group(_) => groups.push((name, changes.collect())),

@@ -277,6 +277,17 @@ fn deleted_and_restored_topics_match_the_golden_file_of_level_12() {
 }
 
 #[test]
+fn an_applied_default_matches_its_golden_file_and_survives_a_snapshot() {
+    let applied = AppliedDefault { name: "min.insync.replicas".to_owned(), value: Some(2) };
+    check_batch(14, "applied default", Change::AppliedDefault(applied.clone()), vec![]);
+
+    let mut image = crate::MetadataImage::default();
+    image.replay(&Change::AppliedDefault(applied).into()).unwrap();
+    let read = crate::snapshot::read(crate::snapshot::write(&image)).unwrap();
+    assert_eq!(read.applied_default("min.insync.replicas"), Some(2));
+}
+
+#[test]
 fn level_11_matches_its_golden_file() {
     let cordoned = RegisterBroker { cordoned: true, ..broker() };
     check_batch(11, "cordoned broker", Change::RegisterBroker(cordoned), vec![]);
@@ -332,7 +343,7 @@ fn every_record_type_has_a_golden_sample() {
         let mut empty = Vec::new();
         prost::encoding::message::encode(tag, &NoOp {}, &mut empty);
         let is_known = MetadataRecord::decode(&*empty).map_or(true, |it| it.change.is_some());
-        assert_eq!(is_known, tag <= 46, "record {tag} needs a new level and its golden file");
+        assert_eq!(is_known, tag <= 47, "record {tag} needs a new level and its golden file");
     }
 }
 

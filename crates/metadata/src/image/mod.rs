@@ -73,6 +73,8 @@ pub struct MetadataImage {
     pub(crate) brokers: OrdMap<BrokerId, Arc<BrokerRegistration>>,
     /// Configuration of all resources except topics; see [`Topic::configs`].
     pub(crate) configs: OrdMap<ConfigResource, Arc<ConfigMap>>,
+    /// See [`crate::record::AppliedDefault`].
+    pub(crate) applied_defaults: OrdMap<String, u64>,
     pub(crate) features: OrdMap<Arc<str>, i16>,
     pub(crate) scram: OrdMap<ScramUser, Arc<ScramCredential>>,
     /// The indexes are large values that rarely change, and images are cloned for each commit.
@@ -212,6 +214,17 @@ impl MetadataImage {
     /// All resources except topics that have dynamic configuration.
     pub fn configured_resources(&self) -> impl Iterator<Item = (&ConfigResource, &Arc<ConfigMap>)> {
         self.configs.iter()
+    }
+
+    /// The values that the controller has taken from the files of the nodes; see [`crate::record::AppliedDefault`].
+    pub fn applied_defaults(&self) -> impl Iterator<Item = (&str, u64)> {
+        self.applied_defaults.iter().map(|(name, value)| (name.as_str(), *value))
+    }
+
+    /// One of these values.
+    #[must_use]
+    pub fn applied_default(&self, name: &str) -> Option<usize> {
+        usize::try_from(*self.applied_defaults.get(name)?).ok()
     }
 
     /// The finalized level of a feature; `None` if the feature is disabled.

@@ -6,16 +6,14 @@
 use std::fmt;
 use std::sync::Arc;
 
-use chronik_config_keys::{ConfigMap, Layers, topic_key};
-use chronik_metadata::{BatchId, ConfigResource, MetadataImage, MinIsrRule, Partition, Topic};
+use chronik_config_keys::ConfigMap;
+use chronik_metadata::{BatchId, DefaultMinIsr, MetadataImage, MinIsrRule, Partition};
 use chronik_raft::MetadataNode;
 use chronik_types::BrokerId;
 use parking_lot::Mutex;
 use prometheus_client::collector::Collector;
 use prometheus_client::encoding::{DescriptorEncoder, EncodeMetric};
 use prometheus_client::metrics::gauge::ConstGauge;
-
-const MIN_ISR: &str = "min.insync.replicas";
 
 /// Computes the metrics at each scrape.
 pub(crate) struct ImageMetrics {
@@ -89,7 +87,7 @@ fn count(
     controls: bool,
     static_configs: &ConfigMap,
 ) -> Counts {
-    let configured = MinIsr::new(image, node, static_configs);
+    let configured = DefaultMinIsr::new(image, node, static_configs);
     let rule = MinIsrRule::of(image);
     let mut counts = Counts::default();
     for topic in image.topics() {
@@ -115,32 +113,10 @@ impl Counts {
     }
 }
 
-/// `min.insync.replicas` of topics. Most topics use the default.
-pub struct MinIsr {
-    default: usize,
-}
-
-impl MinIsr {
-    pub fn new(image: &MetadataImage, node: BrokerId, static_configs: &ConfigMap) -> Self {
-        let layers = Layers {
-            topic: &ConfigMap::new(),
-            dynamic_broker: &image.configs(&ConfigResource::Broker(node)),
-            dynamic_default: &image.configs(&ConfigResource::DefaultBroker),
-            static_broker: static_configs,
-        };
-        let value = topic_key(MIN_ISR).and_then(|key| layers.topic_value(key).value);
-        Self { default: value.and_then(|text| text.trim().parse().ok()).unwrap_or(1) }
-    }
-
-    pub fn of(&self, topic: &Topic) -> usize {
-        let own = topic.configs.get(MIN_ISR).and_then(|text| text.trim().parse().ok());
-        own.unwrap_or(self.default)
-    }
-}
-
 #[cfg(test)]
 mod tests {
     use chronik_metadata::BrokerList;
+    use chronik_types::MinIsr;
 
     use super::*;
 
@@ -162,7 +138,7 @@ mod tests {
         let count = |node, controls| {
             let mut counts = Counts::default();
             for partition in &partitions {
-                let min_isr = MinIsrRule::WithoutAddingReplicas.minimum(2, partition);
+                let min_isr = MinIsrRule::WithoutAddingReplicas.minimum(MinIsr::Set(2), partition);
                 counts.add(partition, BrokerId(node), controls, min_isr);
             }
             (counts.led, counts.under_replicated, counts.under_min_isr, counts.offline)

@@ -3,17 +3,16 @@
 use std::collections::BTreeMap;
 
 use chronik_core::problem::Problem;
-use chronik_metadata::{DiskSpeed, MetadataImage, MinIsrRule, Partition};
+use chronik_metadata::{DefaultMinIsr, DiskSpeed, MetadataImage, MinIsrRule, Partition};
 use chronik_types::BrokerId;
 
 use super::kinds::UNEVEN;
-use crate::metrics::image::MinIsr;
 
 /// A node has too few replicas if another one has this many more, and a third more.
 const DIFFERENCE_MIN: usize = 4;
 
 /// `None` also while replicas move or a broker is not active, because no rebalance can start then.
-pub(super) fn uneven(image: &MetadataImage, min_isr: &MinIsr) -> Option<Problem> {
+pub(super) fn uneven(image: &MetadataImage, min_isr: DefaultMinIsr) -> Option<Problem> {
     // A rebalance would move replicas back to a node that was drained for its slow disk.
     if image.brokers().any(|broker| broker.disk_speed != DiskSpeed::Normal) {
         return None;
@@ -80,7 +79,7 @@ impl<'i> ReplicaCounts<'i> {
     }
 
     /// A much fuller broker that can pass any replica to `empty`.
-    fn find_giver(&self, empty: BrokerId, min_isr: &MinIsr) -> Option<BrokerId> {
+    fn find_giver(&self, empty: BrokerId, min_isr: DefaultMinIsr) -> Option<BrokerId> {
         let rule = MinIsrRule::of(self.image);
         for topic in self.image.topics() {
             let minimum = min_isr.of(topic);

@@ -4,7 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
 use chronik_core::problem::{Problem, Severity, by_count, name_nodes};
-use chronik_metadata::MetadataImage;
+use chronik_metadata::{DefaultMinIsr, MetadataImage};
 use chronik_types::internal_topics::TRANSACTION_STATE;
 use chronik_types::{BrokerId, Timestamp};
 
@@ -14,7 +14,6 @@ use super::kinds::{
 };
 use super::partitions;
 use super::report::NodeReport;
-use crate::metrics::image::MinIsr;
 use crate::mutations;
 
 /// A node that has responded for this long must also have responded to the last check of every other node.
@@ -52,7 +51,7 @@ pub struct Evidence<'e> {
     pub is_in_sync: bool,
     /// The problem of an uneven `image`, which the caller keeps likewise.
     pub uneven: Option<&'e Problem>,
-    pub min_isr: &'e MinIsr,
+    pub min_isr: DefaultMinIsr,
 }
 
 /// The problems: the most urgent causes first, each followed by its consequences.

@@ -87,10 +87,6 @@ kinds! {
     STRAY_LOGS: "stray_logs", Notice,
         "No retention or deletion applies to them. If no topic misses these records, delete the directories with the \
          suffix -stray. The node can keep running.";
-    BROKERS_MISSING: "brokers_missing", Warn,
-        "Start the other brokers. If the cluster shall stay smaller, set offsets.topic.replication.factor, \
-         transaction.state.log.replication.factor and share.coordinator.state.topic.replication.factor to its size in \
-         the files of the brokers (docs/cluster.md#separate-controllers).";
     UNSUPPORTED_CLIENT: "unsupported_client", Notice,
         "Upgrade the client, or set the Kafka version in its configuration to one from 2.1 to 4.4. The notice ends \
          10 minutes after the last such request.";

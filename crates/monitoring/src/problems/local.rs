@@ -5,19 +5,17 @@ use std::ops::Range;
 use std::path::Path;
 
 use chronik_controller::{OverriddenSetting, StoredIn, overridden_settings};
-use chronik_core::controller::auto_create;
 use chronik_core::controller::unclean_recovery::WaitingPartitions;
 use chronik_core::node::cleanup_pause;
 use chronik_core::problem::{Problem, by_count, name_nodes};
 use chronik_log::{Volume, VolumeHealth};
-use chronik_types::internal_topics::{CONSUMER_OFFSETS, SHARE_GROUP_STATE, TRANSACTION_STATE};
 use chronik_types::{BrokerId, Timestamp, TopicPartition};
 
 use super::kinds::{
-    BROKERS_MISSING, CERTIFICATE_EXPIRED, CERTIFICATE_EXPIRING, CLEANUP_FAILING, CLEANUP_PAUSED,
-    DIRECTORY_OFFLINE, DISK_FULL, DISK_NEARLY_FULL, DISK_STALLED, FILE_LIMIT, FOREIGN_METADATA,
-    HANGING_TRANSACTION, OVERRIDDEN_SETTING, REPLICAS_AWAITED, REPLICAS_DIVERGED, STRAY_LOGS,
-    UNSUPPORTED_CLIENT, VOTER_ABSTAINS,
+    CERTIFICATE_EXPIRED, CERTIFICATE_EXPIRING, CLEANUP_FAILING, CLEANUP_PAUSED, DIRECTORY_OFFLINE,
+    DISK_FULL, DISK_NEARLY_FULL, DISK_STALLED, FILE_LIMIT, FOREIGN_METADATA, HANGING_TRANSACTION,
+    OVERRIDDEN_SETTING, REPLICAS_AWAITED, REPLICAS_DIVERGED, STRAY_LOGS, UNSUPPORTED_CLIENT,
+    VOTER_ABSTAINS,
 };
 use super::{blocked_journal, slow_disk, topic_case, voters};
 use crate::Monitoring;
@@ -59,7 +57,6 @@ pub(super) fn measured(monitoring: &Monitoring) -> Vec<Problem> {
     faults.extend(topic_case::conflict(&monitoring.core));
     faults.extend(paused_cleanup(monitoring));
     faults.extend(stray_logs(monitoring));
-    faults.extend(missing_brokers(monitoring));
     faults.extend(hanging_transactions(monitoring));
     faults.extend(monitoring.core.features.iter().flat_map(|feature| feature.measured_problems()));
     let image = monitoring.core.image();
@@ -95,21 +92,6 @@ fn stray_logs(monitoring: &Monitoring) -> Option<Problem> {
         ),
     };
     Some(Problem::of_node(&STRAY_LOGS, node, text))
-}
-
-fn missing_brokers(monitoring: &Monitoring) -> Option<Problem> {
-    let core = &monitoring.core;
-    let node = core.options.node_id;
-    let waiting = [CONSUMER_OFFSETS, TRANSACTION_STATE, SHARE_GROUP_STATE]
-        .into_iter()
-        .filter(|name| !core.exists(name, 0));
-    let (name, brokers) = waiting
-        .filter_map(|name| Some((name, auto_create::awaited_brokers(core, name)?)))
-        .next()?;
-    let text = format!(
-        "Node {node} creates {name} only when {brokers} brokers have registered, so the clients that need it wait."
-    );
-    Some(Problem::of_node(&BROKERS_MISSING, node, text))
 }
 
 fn abstention(monitoring: &Monitoring) -> Option<Problem> {
@@ -381,9 +363,7 @@ fn overridden(setting: &OverriddenSetting) -> Problem {
             (topic, format!("chronik config set topic/{topic} min.insync.replicas={configured}"))
         }
     };
-    let text = format!(
-        "The configuration has {key}={configured}, but {owner} uses the stored value {stored}."
-    );
+    let text = format!("The configuration has {key}={configured}, but {owner} uses {stored}.");
     let problem =
         Problem::new(&OVERRIDDEN_SETTING, text).subject(format_args!("{owner}/{key}={configured}"));
     Problem { command: Some(command), ..problem }

@@ -9,6 +9,7 @@ use std::time::Duration;
 use bytes::Bytes;
 use chronik_core::control::{self, kind};
 use chronik_core::problem::{Problem, Severity};
+use chronik_metadata::DefaultMinIsr;
 use chronik_peer::Message;
 use chronik_types::{BrokerId, Monotonic, Offset, Timestamp};
 use futures_util::future::join_all;
@@ -21,7 +22,6 @@ use super::diagnosis::{Contact, Evidence, Response, diagnose};
 use super::report::{NodeReport, Start};
 use super::{balance, local, partitions};
 use crate::Monitoring;
-use crate::metrics::image::MinIsr;
 
 const CHECK_INTERVAL: Duration = Duration::from_secs(2);
 const MEASURE_INTERVAL: Duration = Duration::from_secs(5);
@@ -302,7 +302,7 @@ impl Checker {
             let committed = monitoring.core.committed.borrow();
             (committed.image.clone(), committed.end())
         };
-        let min_isr = MinIsr::new(&image, me, &monitoring.core.options.static_configs);
+        let min_isr = DefaultMinIsr::new(&image, me, &monitoring.core.options.static_configs);
         let known = self.image_facts.as_ref().filter(|facts| facts.end == end).cloned();
         let now = monitoring.core.env.clock.wall();
 
@@ -310,7 +310,7 @@ impl Checker {
             let facts = known.unwrap_or_else(|| ImageFacts {
                 end,
                 is_in_sync: partitions::are_in_sync(&image),
-                uneven: balance::uneven(&image, &min_isr),
+                uneven: balance::uneven(&image, min_isr),
             });
             let problems = diagnose(&Evidence {
                 now,
@@ -320,7 +320,7 @@ impl Checker {
                 image: &image,
                 is_in_sync: facts.is_in_sync,
                 uneven: facts.uneven.as_ref(),
-                min_isr: &min_isr,
+                min_isr: min_isr,
             });
             (problems, facts)
         });

@@ -34,7 +34,7 @@ fn leader(isr: &[BrokerId]) -> Leader {
         proposed: &[],
         broker_id: LEADER,
         partition,
-        min_isr: 2,
+        min_isr: MinIsr::Unset,
         replica_lag_time_max: REPLICA_LAG_TIME_MAX,
         log: position(10, 4),
         high_watermark: Offset(8),
@@ -272,7 +272,7 @@ fn high_watermark_does_not_advance_below_min_isr() {
     assert!(leader.is_under_min_isr());
     let _ = leader.on_append(at(0), Offset(20));
     assert_eq!(leader.on_durable(at(0), Offset(20)), LeaderEffects::default());
-    assert_eq!(leader.set_min_isr(at(0), 1).high_watermark, Some(Offset(20)));
+    assert_eq!(leader.set_min_isr(at(0), MinIsr::Set(1)).high_watermark, Some(Offset(20)));
     let started = leader.set_log_start(at(0), Offset(4));
     assert_eq!((started.high_watermark, started.push), (None, PushContent::Watermarks));
 }

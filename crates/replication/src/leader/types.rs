@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use chronik_types::{BrokerEpoch, BrokerId, ErrorCode, LeaderEpoch, Monotonic, Offset};
+use chronik_types::{BrokerEpoch, BrokerId, ErrorCode, LeaderEpoch, MinIsr, Monotonic, Offset};
 
 use crate::divergence::LogPosition;
 use crate::subscription::SubscriptionId;
@@ -15,7 +15,7 @@ pub struct LeaderInit<'a> {
     /// The partition in the committed image.
     pub partition: PartitionView<'a>,
     /// `min.insync.replicas`.
-    pub min_isr: usize,
+    pub min_isr: MinIsr,
     /// `replica.lag.time.max.ms`.
     pub replica_lag_time_max: Duration,
     /// The position of the log of this replica. The leader epoch starts at its end.

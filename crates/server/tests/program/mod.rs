@@ -211,6 +211,8 @@ pub struct Cluster {
     registry: String,
     /// The value of [`TIMER_DIVISOR`].
     timer_divisor: u32,
+    /// Whether each node states `min.insync.replicas=2`, so that topics with two replicas need both.
+    states_min_isr: bool,
 }
 
 impl Cluster {
@@ -223,11 +225,30 @@ impl Cluster {
             voters: 3,
             registry: registry_url(settings),
             timer_divisor: 1,
+            states_min_isr: true,
         }
     }
 
     pub fn start(name: &str, settings: &[&str]) -> Self {
         Self::start_each(name, [settings; 3])
+    }
+
+    /// Starts nodes without any setting for replicas, except those in `settings`.
+    pub fn start_with_defaults(name: &str, nodes: usize, settings: &[&str]) -> Self {
+        let mut cluster = Self::new(name, nodes, settings);
+        cluster.states_min_isr = false;
+        (1..=nodes).for_each(|id| cluster.start_node(id, settings));
+        cluster.wait_until_healthy();
+        cluster
+    }
+
+    /// Restarts a single node as the first of three voters, and starts the other two.
+    pub fn grow_to_three(&mut self, settings: &[&str]) {
+        self.stop(1);
+        self.ports.resize_with(3, || (free_port(), free_port()));
+        self.nodes.resize_with(3, || None);
+        (1..=3).for_each(|id| self.start_node(id, settings));
+        self.wait_until_healthy();
     }
 
     /// Starts three nodes with this value of [`TIMER_DIVISOR`].
@@ -288,8 +309,8 @@ impl Cluster {
             "admin.listener=".to_owned(),
             WITHOUT_REGISTRY.to_owned(),
             "journal.file.bytes=16777216".to_owned(),
-            "min.insync.replicas=2".to_owned(),
         ];
+        arguments.extend(self.states_min_isr.then(|| "min.insync.replicas=2".to_owned()));
         arguments.extend(settings.iter().map(|setting| (*setting).to_owned()));
         let file = |kind| File::create(self.directory.0.join(format!("{id}.{kind}"))).unwrap();
         let process = Command::new(env!("CARGO_BIN_EXE_chronik"))

@@ -462,8 +462,9 @@ impl Plan {
                  cluster.secret=the-secret-of-the-simulated-nodes\n"
             );
         }
-        if self.default_min_isr() == 2 {
-            text.push_str("min.insync.replicas=2\n");
+        // With three replicas, the default is 2.
+        if self.default_min_isr() != 2 || self.replication() < 3 {
+            let _ = writeln!(text, "min.insync.replicas={}", self.default_min_isr());
         }
         if self.has_racks {
             // A fourth node shares its rack, so that a leader has followers on both routes.

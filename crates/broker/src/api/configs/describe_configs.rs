@@ -14,6 +14,7 @@ use chronik_protocol::messages::{
 use chronik_types::{BrokerId, ErrorCode};
 
 use crate::Broker;
+use crate::api::configs::replica_defaults::ReplicaDefaults;
 use crate::api::topics::topic_view::TopicView;
 use crate::request::context::RequestContext;
 
@@ -91,7 +92,9 @@ fn describe(
             let topic = image.topic_named(name).ok_or_else(|| unknown_topic(name))?;
             let layers = broker_layers.layers(&topic.configs);
             let keys = keys::topic_keys().filter(|key| requested(key.name));
-            Ok(keys.map(|key| entry(&layers.topic_value(key), false, details)).collect())
+            let defaults = ReplicaDefaults::of_topic(broker, image, topic);
+            let values = keys.map(|key| defaults.resolve(layers.topic_value(key)));
+            Ok(values.map(|value| entry(&value, false, details)).collect())
         }
         BROKER if name.is_empty() => {
             // The cluster-wide defaults: only keys that are set dynamically.
@@ -117,8 +120,9 @@ fn describe(
             let empty = ConfigMap::new();
             let layers = broker_layers.layers(&empty);
             let keys = keys::broker_keys().filter(|key| requested(key.name));
-            let values =
-                keys.map(|key| layers.broker_value(key)).filter(|value| !is_unset_throttle(value));
+            let defaults = ReplicaDefaults::of_broker(broker, image);
+            let values = keys.map(|key| defaults.resolve(layers.broker_value(key)));
+            let values = values.filter(|value| !is_unset_throttle(value));
             let entries = values.map(|value| entry(&value, !value.key.scope.is_dynamic(), details));
             let of_listeners = broker_layers.listener_entries(details);
             Ok(entries.chain(of_listeners.filter(|entry| requested(&entry.name))).collect())

@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use chronik_config_keys::SCHEMA_REGISTRY_MANAGED;
-use chronik_controller::{CreateTopics, Request, Response};
+use chronik_controller::{AWAITS_BROKERS, CreateTopics, Request, Response};
 use chronik_core::controller::auto_create::{
     AUTO_CREATE_TIMEOUT, internal_topic, log_failures, with_defaults,
 };
@@ -18,15 +18,18 @@ use crate::request::context::RequestContext;
 /// The longest wait for the commit of a creation that the controller has accepted.
 const COMMIT_TIMEOUT: Duration = Duration::from_secs(1);
 
+/// The controller creates the topics only when further brokers have joined.
+pub(crate) struct Postponed;
+
 /// Creates topics that a client requested by name, and waits briefly until they have leaders.
-pub(crate) async fn auto_create(ctx: &RequestContext, names: Vec<String>) {
+pub(crate) async fn auto_create(ctx: &RequestContext, names: Vec<String>) -> Result<(), Postponed> {
     let view = TopicView::of(&ctx.broker);
     let is_coming = |name: &String| {
         view.topics().topic_named(name).is_some() || ctx.broker.reserved_topics.contains(name)
     };
     let (mut accepted, absent): (Vec<String>, Vec<String>) = names.into_iter().partition(is_coming);
     if !absent.is_empty() {
-        accepted.extend(create(ctx, absent).await);
+        accepted.extend(create(ctx, absent).await?);
     }
 
     // With `metadata.acks=leader`, the response precedes the commit, and only committed topics have leaders.
@@ -34,11 +37,12 @@ pub(crate) async fn auto_create(ctx: &RequestContext, names: Vec<String>) {
     let all_committed = committed
         .wait_for(|state| accepted.iter().all(|name| state.image.topic_named(name).is_some()));
     let _ = tokio::time::timeout(COMMIT_TIMEOUT, all_committed).await;
+    Ok(())
 }
 
 /// Creates topics with the defaults of the broker, and returns those that the controller has now. Errors are
 /// only logged, because the client retries its request.
-async fn create(ctx: &RequestContext, names: Vec<String>) -> Vec<String> {
+async fn create(ctx: &RequestContext, names: Vec<String>) -> Result<Vec<String>, Postponed> {
     let broker = &ctx.broker;
     let mut topics = Vec::with_capacity(names.len());
     for name in names {
@@ -67,6 +71,8 @@ async fn create(ctx: &RequestContext, names: Vec<String>) -> Vec<String> {
         });
         accepted.extend(existing.map(|topic| topic.name.clone()));
     }
+    let is_postponed =
+        matches!(&response, Ok(Response::CreateTopics(Err(error))) if error.code == AWAITS_BROKERS);
     log_failures(response);
-    accepted
+    if is_postponed { Err(Postponed) } else { Ok(accepted) }
 }

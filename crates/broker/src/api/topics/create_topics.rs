@@ -1,19 +1,24 @@
 //! CreateTopics.
 
+use std::time::Duration;
+
 use chronik_controller::{
-    CreatableTopic, CreateTopicResult, CreateTopics, ReplicaAssignment, Request, Response,
+    AWAITS_BROKERS, CreatableTopic, CreateTopicResult, CreateTopics, ReplicaAssignment, Request,
+    Response,
 };
-use chronik_core::controller::code_of;
+use chronik_core::controller::{ControllerError, code_of};
 use chronik_protocol::messages::{
     self, CreatableTopicConfigs, CreatableTopicResult, CreateTopicsRequest, CreateTopicsResponse,
 };
-use chronik_types::{BrokerId, ErrorCode, TopicId};
+use chronik_types::{BrokerId, ErrorCode, Monotonic, TopicId};
 
 use crate::Broker;
 use crate::request::context::RequestContext;
 
 /// The first version with an error for an exceeded mutation quota.
 const WITH_QUOTA_ERROR: i16 = 6;
+/// The longest pause before a postponed request is sent again.
+const RETRY_INTERVAL: Duration = Duration::from_secs(1);
 
 /// Handles CreateTopics.
 pub(crate) async fn handle(
@@ -26,8 +31,7 @@ pub(crate) async fn handle(
     let topics = request.topics.into_iter().map(|t| creatable(broker, t)).collect();
     let client = ctx.mutating_client(WITH_QUOTA_ERROR);
     let change = CreateTopics { topics, validate_only: request.validate_only, client };
-    let request = Request::CreateTopics(change);
-    let (response, throttle_time_ms) = ctx.send_limited(request, deadline).await;
+    let (response, throttle_time_ms) = send_until_brokers_join(ctx, change, deadline).await;
     let topics = match response {
         Ok(Response::CreateTopics(Ok(results))) => results.into_iter().map(result).collect(),
         Ok(Response::CreateTopics(Err(error))) => {
@@ -39,6 +43,32 @@ pub(crate) async fn handle(
         }
     };
     CreateTopicsResponse { throttle_time_ms, topics }
+}
+
+/// Repeats the request while the controller waits for further brokers, because most clients would not repeat it.
+async fn send_until_brokers_join(
+    ctx: &RequestContext,
+    change: CreateTopics,
+    deadline: Monotonic,
+) -> (Result<Response, ControllerError>, i32) {
+    loop {
+        let sent = ctx.send_limited(Request::CreateTopics(change.clone()), deadline).await;
+        let is_postponed = matches!(
+            &sent.0,
+            Ok(Response::CreateTopics(Err(error))) if error.code == AWAITS_BROKERS
+        );
+
+        // The reason must reach the client before its own timeout.
+        if !is_postponed || ctx.broker.after(2 * RETRY_INTERVAL) >= deadline {
+            return sent;
+        }
+
+        let mut committed = ctx.broker.committed.clone();
+        committed.mark_unchanged();
+        if let Ok(Err(_stopped)) = tokio::time::timeout(RETRY_INTERVAL, committed.changed()).await {
+            return sent;
+        }
+    }
 }
 
 fn creatable(broker: &Broker, topic: messages::CreatableTopic<'_>) -> CreatableTopic {

@@ -65,9 +65,12 @@ pub(crate) async fn handle<'r>(
         let missing = missing_names(&topics, &view.committed);
         if create && !missing.is_empty() {
             // Kafka reports such a topic as unknown, which ends the first subscription of kafkajs.
-            auto_create::auto_create(ctx, missing).await;
+            let created = auto_create::auto_create(ctx, missing).await;
             view = TopicView::of(broker);
             topics = named(broker, ctx, &view, &requested);
+            if let Err(auto_create::Postponed) = created {
+                report_as_leaderless(&mut topics);
+            }
         }
         topics
     };
@@ -170,6 +173,14 @@ fn named<'r>(
         });
     }
     topics
+}
+
+/// Marks the unknown topics as being created. Producers fail their records if a topic stays unknown for long.
+fn report_as_leaderless(topics: &mut [MetadataResponseTopic<'_>]) {
+    let unknown = ErrorCode::UnknownTopicOrPartition.code();
+    for topic in topics.iter_mut().filter(|topic| topic.error_code == unknown) {
+        topic.error_code = ErrorCode::LeaderNotAvailable.code();
+    }
 }
 
 /// The valid names that no committed topic has. Another request can be creating such a topic already.

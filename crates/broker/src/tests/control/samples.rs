@@ -245,6 +245,7 @@ pub(super) fn request(kind: usize, g: &mut Samples) -> Request {
             has_crashed: false,
             cordoned: false,
             ignores_case: false,
+            file: None,
             sync_micros: None,
             disk_slow: false,
         }),

@@ -13,10 +13,9 @@ use chronik_metadata::{ConfigResource, MetadataImage, Topic};
 use chronik_types::internal_topics::{
     CONSUMER_OFFSETS, SHARE_GROUP_STATE, TRANSACTION_STATE, is_internal_log,
 };
-use chronik_types::{ErrorCode, PartitionId, TopicId};
+use chronik_types::{ErrorCode, MinIsr, PartitionId, TopicId};
 
 use super::change_state;
-use crate::config_rules::MIN_INSYNC_REPLICAS;
 use crate::error::ApiError;
 use crate::features::{RECORD_VERSION, RECOVERY_LEVEL};
 use crate::handlers::config_record;
@@ -165,7 +164,7 @@ fn create_part(
         let resource = ConfigResource::Topic(part.name.into());
         for (key, value) in part.configs {
             // This cluster can have fewer brokers than the old one.
-            let is_too_high = key == MIN_INSYNC_REPLICAS
+            let is_too_high = key == MinIsr::KEY
                 && value.trim().parse().is_ok_and(|min: i32| min > factor.into());
             let value = if is_too_high { factor.to_string() } else { value };
             update.push(config_record(&resource, &key, Some(&value)));

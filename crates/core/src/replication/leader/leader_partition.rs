@@ -23,7 +23,7 @@ use chronik_replication::{
     PartitionView, PendingSend, ProposalOutcome, PushContent, StreamKind, SubscribeResponse,
     SubscriptionId,
 };
-use chronik_types::{BrokerId, ErrorCode, LeaderEpoch, Monotonic, Offset, TopicPartition};
+use chronik_types::{BrokerId, ErrorCode, LeaderEpoch, MinIsr, Monotonic, Offset, TopicPartition};
 
 use crate::partition::CommittedState;
 use crate::replication::leader::LeaderRuntime;
@@ -42,7 +42,7 @@ pub struct LeaderPartition {
     /// The earliest deadline of this partition in [`LeaderRuntime::timers`].
     timer: Option<Monotonic>,
     /// `min.insync.replicas`.
-    configured_min_isr: usize,
+    configured_min_isr: MinIsr,
     /// See [`chronik_metadata::SlowReplicas::min_isr`].
     lowest_min_isr: usize,
 }
@@ -76,7 +76,7 @@ impl LeaderPartition {
         runtime: &Arc<LeaderRuntime>,
         tp: TopicPartition,
         committed: &CommittedState,
-        min_isr: usize,
+        min_isr: MinIsr,
         log: &Log,
     ) -> (Self, Option<Offset>) {
         let proposed = runtime.idle_additions.proposed(tp, committed.state.partition_epoch);
@@ -84,7 +84,7 @@ impl LeaderPartition {
         let init = LeaderInit {
             broker_id: runtime.me,
             partition: view(committed),
-            min_isr: min_isr.max(lowest_min_isr),
+            min_isr: min_isr.at_least(lowest_min_isr),
             replica_lag_time_max: runtime.replica_lag_time_max,
             log: log_position(log),
             high_watermark: log.high_watermark(),
@@ -283,9 +283,9 @@ impl LeaderPartition {
     }
 
     /// `min.insync.replicas` changed.
-    pub fn set_min_isr(&mut self, min_isr: usize) -> Option<Offset> {
+    pub fn set_min_isr(&mut self, min_isr: MinIsr) -> Option<Offset> {
         self.configured_min_isr = min_isr;
-        let effects = self.leader.set_min_isr(self.now(), min_isr.max(self.lowest_min_isr));
+        let effects = self.leader.set_min_isr(self.now(), min_isr.at_least(self.lowest_min_isr));
         self.run(effects)
     }
 

@@ -26,7 +26,7 @@ impl Broker {
                 proposed: &[],
                 broker_id: self.id,
                 partition: state.partition_view(),
-                min_isr,
+                min_isr: chronik_types::MinIsr::Set(min_isr),
                 replica_lag_time_max: REPLICA_LAG_TIME_MAX,
                 log: self.log.position(),
                 high_watermark: Offset(self.high_watermark),

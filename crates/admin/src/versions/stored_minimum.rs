@@ -1,0 +1,101 @@
+//! The `min.insync.replicas=1` that releases before 0.15.0 have stored in each cluster, at the end of an upgrade.
+//!
+//! The controller replaces that value by the one in the files of the nodes, or removes it. This module predicts the
+//! result, and finds the partitions that would not meet it.
+
+use chronik_client::{Client, Partition, Topics};
+use chronik_types::MinIsr;
+
+use super::{CHRONIK_FEATURE, Versions};
+use crate::{
+    Result,
+    lookup::Unchecked,
+    settings::{self, Setting, Target},
+};
+
+/// The level of [`CHRONIK_FEATURE`] from which the stored value follows the files.
+const RELEASE_15_LEVEL: i16 = 14;
+
+/// What the end of the upgrade does with the stored 1.
+#[derive(Debug, PartialEq, Eq)]
+pub enum StoredMinimum {
+    /// It stays, because the file of this node states it.
+    Stays(i32),
+    /// This higher value of a file replaces it.
+    Replaced(usize),
+    /// It is removed, unless one of these nodes states it. They are controllers or down, so their files are unknown.
+    Removed(Vec<i32>),
+}
+
+impl StoredMinimum {
+    /// `None` if the end of this upgrade does not concern the stored value.
+    ///
+    /// # Errors
+    /// See [`chronik_client::Error`].
+    pub async fn predict(client: &Client, versions: &Versions) -> Result<Option<Self>> {
+        let reaches_level = versions.pending().any(|feature| {
+            feature.name == CHRONIK_FEATURE
+                && feature.level < RELEASE_15_LEVEL
+                && feature.supported >= RELEASE_15_LEVEL
+        });
+        if !reaches_level || !is_stored(client).await? {
+            return Ok(None);
+        }
+
+        let brokers = client.metadata(Topics::None).await?.brokers;
+        let mut stated = Vec::new();
+        for broker in brokers.iter() {
+            let text = settings::stated_in_file(client, broker.id, MinIsr::KEY).await?;
+            let value = text.and_then(|text| text.trim().parse::<usize>().ok());
+            stated.extend(value.map(|value| (value, broker.id)));
+        }
+
+        let nodes = versions.nodes.iter().map(|node| node.id);
+        let unknown = nodes.filter(|id| brokers.iter().all(|broker| broker.id != *id));
+        Ok(Some(match stated.into_iter().max() {
+            Some((1, node)) => Self::Stays(node),
+            Some((value, _)) => Self::Replaced(value),
+            None => Self::Removed(unknown.collect()),
+        }))
+    }
+
+    /// The topics with a partition that accepts `acks=all` now, and would then have too few replicas in sync.
+    ///
+    /// # Errors
+    /// See [`chronik_client::Error`].
+    pub async fn blocked_topics(
+        &self,
+        client: &Client,
+        unchecked: &mut Unchecked,
+    ) -> Result<Vec<String>> {
+        let setting = match self {
+            Self::Stays(_) => return Ok(Vec::new()),
+            Self::Replaced(value) => MinIsr::Set(*value),
+            Self::Removed(_) => MinIsr::Unset,
+        };
+        let has_too_few = |partition: &Partition| {
+            partition.leader.is_some()
+                && partition.in_sync.len() < setting.of(partition.replicas.len())
+        };
+        let metadata = client.metadata(Topics::All).await?;
+        let suspects =
+            metadata.topics.iter().filter(|topic| topic.partitions.iter().any(has_too_few));
+        let names: Vec<&str> = suspects.map(|topic| &*topic.name).collect();
+
+        let keys = [MinIsr::KEY];
+        let described =
+            settings::of_topics(client, &names, Some(&keys), MinIsr::KEY, unchecked).await?;
+        let has_own_value =
+            |name: &str| described.get(name).is_some_and(|all| all.iter().any(Setting::is_own));
+        Ok(names.into_iter().filter(|name| !has_own_value(name)).map(str::to_owned).collect())
+    }
+}
+
+/// Whether the cluster has stored the value 1.
+///
+/// # Errors
+/// See [`chronik_client::Error`].
+pub async fn is_stored(client: &Client) -> Result<bool> {
+    let stored = settings::describe_one(client, &Target::Cluster).await?;
+    Ok(settings::value(&stored, MinIsr::KEY).is_some_and(|value| value.trim() == "1"))
+}
