@@ -126,12 +126,19 @@ impl MetadataNode {
                 "vote rejected: this node has restarted and waits for one leader lease".to_owned(),
             ));
         }
-        let response = if request.kind == kind::PRE_VOTE_REQUEST {
+
+        let is_pre_vote = request.kind == kind::PRE_VOTE_REQUEST;
+        let response = if is_pre_vote {
             self.raft.pre_vote(vote_request).await
         } else {
             self.raft.vote(vote_request).await
         };
-        let response = response.map_err(|error| MessageError(error.to_string()))?;
+        let mut response = response.map_err(|error| MessageError(error.to_string()))?;
+
+        // Checked last, because the request can have waited in openraft for the sync that begins the pause.
+        if is_pre_vote && self.store.election_pause().is_active(self.env.clock.monotonic()) {
+            response.vote_granted = false;
+        }
         Ok(encode_message(kind::VOTE_RESPONSE, &VoteResponseHead::new(&response)))
     }
 

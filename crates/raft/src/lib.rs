@@ -16,6 +16,7 @@ mod committed_entries;
 mod damage;
 mod departed_voters;
 mod durability_waiters;
+mod election_pause;
 mod endpoint;
 mod entry_codec;
 mod foreign_log;

@@ -33,6 +33,7 @@ use parking_lot::Mutex;
 
 use crate::append_times::AppendTimes;
 use crate::durability_waiters::{DurabilityWaiters, Waiter};
+use crate::election_pause::ElectionPause;
 use crate::entry_codec;
 use crate::log_reader::{LogReader, ReadCache};
 use crate::mutations;
@@ -67,6 +68,7 @@ pub(crate) struct SharedStore {
     storage: Volume,
     durability_waiters: Arc<DurabilityWaiters>,
     marker: VotedMarker,
+    election_pause: ElectionPause,
     progress: Mutex<StoreProgress>,
 }
 
@@ -113,6 +115,7 @@ impl LogStore {
             storage,
             durability_waiters,
             marker,
+            election_pause: ElectionPause::default(),
             progress: Mutex::default(),
         };
         Ok(Self { shared: Arc::new(shared) })
@@ -124,6 +127,11 @@ impl LogStore {
 
     pub fn log(&self) -> &Arc<Log> {
         &self.shared.log
+    }
+
+    /// The pause that each saved vote begins.
+    pub fn election_pause(&self) -> &ElectionPause {
+        &self.shared.election_pause
     }
 
     /// The last entry, if the log has one.
@@ -347,6 +355,7 @@ impl RaftLogStorage<TypeConfig> for LogStore {
     }
 
     async fn save_vote(&mut self, vote: &Vote) -> io::Result<()> {
+        let began = self.shared.env.clock.monotonic();
         let mut saved = std::pin::pin!(self.shared.storage.save_vote(vote_codec::encode(vote)));
         if mutations::vote_before_disk() {
             let _in_progress = futures_util::poll!(saved.as_mut());
@@ -354,6 +363,8 @@ impl RaftLogStorage<TypeConfig> for LogStore {
             saved.await.map_err(io::Error::other)?;
         }
         self.shared.marker.set().await?;
+
+        self.shared.election_pause.on_vote_synced(began, self.shared.env.clock.monotonic());
         self.count_election(vote);
         Ok(())
     }

@@ -222,7 +222,11 @@ impl MetadataNode {
             let recovered_end = store.recovered_committed_end().await?.max(snapshot_end);
             let id = node_of(options.node_id);
             let had_leader = store.had_leader();
-            let network = NetworkFactory::new(env.clone(), options.peers.clone());
+            let network = NetworkFactory::new(
+                env.clone(),
+                options.peers.clone(),
+                store.election_pause().clone(),
+            );
             let raft = Raft::new(id, config, network, store.clone(), state);
             let raft = seeded(&env.rng, raft).await?;
             // Until its task has begun, openraft reports a log without members. A join request with that

@@ -15,6 +15,7 @@ pub(crate) mod snapshot_stream;
 use std::collections::BTreeMap;
 use std::future::Future;
 use std::sync::Arc;
+use std::time::Duration;
 
 use chronik_env::Env;
 use chronik_peer::{Channel, Message, Peers};
@@ -34,6 +35,7 @@ use openraft::raft::{
 use openraft::type_config::alias::SnapshotOf;
 use parking_lot::Mutex;
 
+use crate::election_pause::ElectionPause;
 use crate::network::append_stream::AppendConnection;
 use crate::network::messages::{
     Acknowledged, MessageError, StreamOpenHead, TransferRequestHead, TransferResponseHead,
@@ -43,16 +45,21 @@ use crate::network::snapshot_stream::send_snapshot;
 use crate::state_machine::ImageSnapshot;
 use crate::type_config::{Member, TypeConfig, Vote, broker_of};
 
+/// Limit of the wait for a vote, which the voter must sync first. A pending request delays no other election, and
+/// openraft ignores a response that comes after the end of its election.
+const VOTE_TIMEOUT: Duration = Duration::from_secs(60);
+
 /// Creates clients for other members.
 pub(crate) struct NetworkFactory {
     env: Env,
     peers: Peers,
+    election_pause: ElectionPause,
     acknowledged: BTreeMap<(u64, DirectoryId), Arc<Mutex<Acknowledged>>>,
 }
 
 impl NetworkFactory {
-    pub fn new(env: Env, peers: Peers) -> Self {
-        Self { env, peers, acknowledged: BTreeMap::new() }
+    pub fn new(env: Env, peers: Peers, election_pause: ElectionPause) -> Self {
+        Self { env, peers, election_pause, acknowledged: BTreeMap::new() }
     }
 }
 
@@ -73,7 +80,7 @@ impl TargetMember {
         encode_message(kind, &StreamOpenHead::new(self.member.directory, *self.acknowledged.lock()))
     }
 
-    pub fn deadline_in(&self, wait: std::time::Duration) -> Monotonic {
+    pub fn deadline_in(&self, wait: Duration) -> Monotonic {
         self.env.clock.monotonic().after(wait)
     }
 }
@@ -82,6 +89,7 @@ impl TargetMember {
 pub(crate) struct MemberClient {
     target: TargetMember,
     appends: AppendConnection,
+    election_pause: ElectionPause,
 }
 
 impl RaftNetworkFactory<TypeConfig> for NetworkFactory {
@@ -92,7 +100,8 @@ impl RaftNetworkFactory<TypeConfig> for NetworkFactory {
         let acknowledged =
             Arc::clone(self.acknowledged.entry((node, member.directory)).or_default());
         let target = TargetMember { env, peers, node, member: member.clone(), acknowledged };
-        MemberClient { appends: AppendConnection::new(target.clone()), target }
+        let appends = AppendConnection::new(target.clone());
+        MemberClient { target, appends, election_pause: self.election_pause.clone() }
     }
 }
 
@@ -100,9 +109,9 @@ impl MemberClient {
     async fn call(
         &self,
         request: Message,
-        option: &RPCOption,
+        timeout: Duration,
     ) -> Result<Message, RPCError<TypeConfig>> {
-        let deadline = self.target.deadline_in(option.soft_ttl());
+        let deadline = self.target.deadline_in(timeout);
         let to = broker_of(self.target.node);
         let response = self.target.peers.call(to, Channel::Raft, request, deadline).await;
         response.map_err(|error| unreachable(&error).into())
@@ -112,11 +121,11 @@ impl MemberClient {
         &self,
         kind: u16,
         request: &VoteRequest<TypeConfig>,
-        option: &RPCOption,
+        timeout: Duration,
     ) -> Result<VoteResponse<TypeConfig>, RPCError<TypeConfig>> {
         let request =
             encode_message(kind, &VoteRequestHead::new(self.target.member.directory, request));
-        let response = self.call(request, option).await?;
+        let response = self.call(request, timeout).await?;
         let read = || decode_head::<VoteResponseHead>(&response, kind::VOTE_RESPONSE)?.response();
         read().map_err(|error| response_error(&error))
     }
@@ -126,9 +135,9 @@ impl NetVote<TypeConfig> for MemberClient {
     async fn vote(
         &mut self,
         request: VoteRequest<TypeConfig>,
-        option: RPCOption,
+        _option: RPCOption,
     ) -> Result<VoteResponse<TypeConfig>, RPCError<TypeConfig>> {
-        self.request_vote(kind::VOTE_REQUEST, &request, &option).await
+        self.request_vote(kind::VOTE_REQUEST, &request, VOTE_TIMEOUT).await
     }
 
     async fn pre_vote(
@@ -136,7 +145,11 @@ impl NetVote<TypeConfig> for MemberClient {
         request: VoteRequest<TypeConfig>,
         option: RPCOption,
     ) -> Result<VoteResponse<TypeConfig>, RPCError<TypeConfig>> {
-        self.request_vote(kind::PRE_VOTE_REQUEST, &request, &option).await
+        if self.election_pause.is_active(self.target.env.clock.monotonic()) {
+            let reason = "pre-vote not sent: the last election can still be in progress";
+            return Err(Unreachable::new(&AnyError::error(reason)).into());
+        }
+        self.request_vote(kind::PRE_VOTE_REQUEST, &request, option.soft_ttl()).await
     }
 }
 
@@ -149,8 +162,8 @@ impl NetTransferLeader<TypeConfig> for MemberClient {
         let (vote, target) = (*request.from_leader(), *request.to_node_id());
         let to = self.target.member.directory;
         let transfer = TransferRequestHead::new(to, &vote, target, request.last_log_id());
-        let response =
-            self.call(encode_message(kind::TRANSFER_REQUEST, &transfer), &option).await?;
+        let transfer = encode_message(kind::TRANSFER_REQUEST, &transfer);
+        let response = self.call(transfer, option.soft_ttl()).await?;
         let response: TransferResponseHead = decode_head(&response, kind::TRANSFER_RESPONSE)
             .map_err(|error| response_error(&error))?;
         if response.error.is_empty() {

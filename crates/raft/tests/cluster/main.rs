@@ -10,6 +10,7 @@
 
 mod damage;
 mod harness;
+mod slow_disks;
 
 use std::time::{Duration, Instant};
 

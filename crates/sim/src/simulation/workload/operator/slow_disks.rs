@@ -261,8 +261,8 @@ async fn watch_exclusions(stage: Rc<Stage>, mut cluster: Cluster) {
     let mut exclusions = Exclusions::default();
     loop {
         let mut excluded = excluded_nodes(&stage, &mut cluster).await;
-        // Only a controller can end an exclusion. Two slow disks of three can delay its election, because a vote counts
-        // only within the election timeout.
+        // Only a controller can end an exclusion. Two slow disks of three can delay its election, which takes
+        // several syncs in a row.
         if excluded.len() > 1 && lacks_controller(&stage, &mut cluster).await {
             excluded.clear();
         }
