@@ -7,25 +7,24 @@
 //! - A member with an intact log waits for no bootstrap server. It asks them only until a leader has reached it.
 //! - A leader that has moved replaces all stored addresses before any other change: by the configured ones, or by
 //!   none. Members without an address then send a join request.
-//! - The address of a member does not change while another process of it responds at the current one.
+//!
+//! **Not here:** the refusal of a new address while the member responds at its current one (`duplicates`).
 
 use std::collections::BTreeMap;
 use std::time::Duration;
 
-use chronik_peer::{Address, Channel, Identity, Peers};
+use chronik_peer::{Address, Peers};
 use chronik_types::BrokerId;
 use futures_util::future::BoxFuture;
 use openraft::async_runtime::watch::WatchReceiver as _;
 
 use crate::bootstrap::Voter;
-use crate::bootstrap::probe_codec::probe_request;
 use crate::endpoint::{format_endpoint, parse_endpoint};
 use crate::membership::{Changes, MembershipError};
 use crate::mutations;
 use crate::node::MetadataNode;
 use crate::type_config::{Member, node_of};
 
-const PROBE_TIMEOUT: Duration = Duration::from_secs(1);
 const CONTACT_CHECK_INTERVAL: Duration = Duration::from_millis(100);
 
 /// Passes the addresses that a bootstrap server has named to the network layer, and returns the IDs.
@@ -134,32 +133,5 @@ impl MetadataNode {
             (node_of(known.node_id), Member { endpoint, ..known.member })
         });
         self.change(Changes::SetNodes(members.collect())).await
-    }
-
-    /// Refuses a new `endpoint` for the member `from` while another process responds as that member.
-    pub(crate) async fn check_move(
-        &self,
-        from: &Identity,
-        endpoint: &str,
-    ) -> Result<(), MembershipError> {
-        let node = from.node_id;
-        let moves = self.member(node).is_some_and(|known| {
-            known.member.directory == from.directory_id && known.member.endpoint != endpoint
-        });
-        if !moves || mutations::move_while_responding() {
-            return Ok(());
-        }
-        let Some(address) = self.peers.addresses().remove(&node) else { return Ok(()) };
-
-        let deadline = self.env.clock.monotonic().after(PROBE_TIMEOUT);
-        match self.peers.call_at(&address, Channel::Raft, probe_request(), deadline).await {
-            Ok((responder, _))
-                if responder.node_id == node && responder.incarnation != from.incarnation =>
-            {
-                let address = format_endpoint(&address.host, address.port);
-                Err(MembershipError::AddressInUse { node, address })
-            }
-            _ => Ok(()),
-        }
     }
 }

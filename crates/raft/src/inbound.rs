@@ -4,7 +4,7 @@
 //! **Invariants**
 //! - Requests are handled only if they address this directory in this cluster: a node with a
 //!   replaced disk neither votes nor acknowledges entries as its former member.
-//! - A vote or an append must come from the node that its vote names.
+//! - A vote or an append must come from the node that its vote names, and not from a clone of it (`duplicates`).
 //! - For one lease duration after its start this node rejects vote requests, unless it never had a
 //!   leader: it may have acknowledged a lease shortly before the restart. A leadership transfer is
 //!   exempt, because the leader itself requested it.
@@ -30,7 +30,7 @@ use crate::network::messages::{
 };
 use crate::network::snapshot_stream::receive_snapshot;
 use crate::node::MetadataNode;
-use crate::type_config::{LogId, TypeConfig, Vote, broker_of, node_of, seeded};
+use crate::type_config::{LogId, TypeConfig, Vote, node_of, seeded};
 
 /// Limit of the appends of one stream that are in openraft at once.
 const APPENDS_MAX: usize = 128;
@@ -64,7 +64,7 @@ impl MetadataNode {
 
     async fn serve(&self, first: &Message, stream: &mut PeerStream) -> Result<(), MessageError> {
         let open: StreamOpenHead = decode_head(first, first.kind)?;
-        self.check_destination(&stream.peer, &open.to)?;
+        self.check_request(&stream.peer, &open.to).await?;
         if let Some((term, entry)) = open.acknowledged()? {
             let checked = self.check_acknowledged(term, entry).await;
             checked.map_err(|error| MessageError(error.to_string()))?;
@@ -77,8 +77,8 @@ impl MetadataNode {
         }
     }
 
-    /// Checks that a request addresses this directory and comes from a node of this cluster.
-    fn check_destination(&self, from: &Identity, to: &[u8]) -> Result<(), MessageError> {
+    /// Checks that a request addresses this directory and comes from the only process of a node of this cluster.
+    async fn check_request(&self, from: &Identity, to: &[u8]) -> Result<(), MessageError> {
         let to: DirectoryId = parse_directory(to)?;
         if to != self.own_directory() {
             return Err(MessageError(format!(
@@ -89,7 +89,7 @@ impl MetadataNode {
         if from.cluster_id != Some(self.cluster_id) {
             return Err(MessageError("the sender has not joined this cluster".to_owned()));
         }
-        Ok(())
+        self.check_only_process(from).await.map_err(|error| MessageError(error.to_string()))
     }
 
     fn check_leader(&self, from: &Identity) -> Result<(), MessageError> {
@@ -109,7 +109,7 @@ impl MetadataNode {
         request: &Message,
     ) -> Result<Message, MessageError> {
         let head: VoteRequestHead = decode_head(request, request.kind)?;
-        self.check_destination(from, &head.to)?;
+        self.check_request(from, &head.to).await?;
         let own = match head.leadership_transfer {
             true => self.raft.with_raft_state(|state| *state.vote_ref()).await.ok(),
             false => None,
@@ -148,7 +148,7 @@ impl MetadataNode {
         request: &Message,
     ) -> Result<Message, MessageError> {
         let head: TransferRequestHead = decode_head(request, kind::TRANSFER_REQUEST)?;
-        self.check_destination(from, &head.to)?;
+        self.check_request(from, &head.to).await?;
         let (vote, target, last) = head.parts()?;
         Self::check_sender(from, &vote)?;
         if target == node_of(self.node_id) && self.abstention.is_active() {
@@ -162,19 +162,16 @@ impl MetadataNode {
     }
 
     /// Records the contact of a leader.
-    fn record_leader_contact(&self, vote: &Vote) {
-        let leader = broker_of(vote.leader_id.voted_for);
-        self.previous_leader.record_contact(
-            leader,
-            vote.leader_id.term,
-            self.env.clock.monotonic(),
-        );
+    fn record_leader_contact(&self, leader: &Identity, vote: &Vote) {
+        let now = self.env.clock.monotonic();
+        self.previous_leader.record_contact(leader.node_id, vote.leader_id.term, now);
+        self.processes.record_contact(leader, now);
     }
 
     async fn serve_snapshot(&self, stream: &mut PeerStream) -> Result<(), MessageError> {
         let received = receive_snapshot(stream).await?;
         Self::check_sender(&stream.peer, &received.vote)?;
-        self.record_leader_contact(&received.vote);
+        self.record_leader_contact(&stream.peer, &received.vote);
         let meta = SnapshotMeta {
             last_log_id: received.meta.last_log_id,
             last_membership: received.meta.last_membership,
@@ -222,7 +219,7 @@ impl MetadataNode {
                     let append = decode_append(&arrived)?;
                     Self::check_sender(&stream.peer, &append.request.vote)?;
                     self.check_leader(&stream.peer)?;
-                    self.record_leader_contact(&append.request.vote);
+                    self.record_leader_contact(&stream.peer, &append.request.vote);
                     pending.push_back(self.begin_append(append));
                 }
             }

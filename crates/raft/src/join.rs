@@ -13,6 +13,7 @@ use chronik_peer::{Channel, Identity, Message};
 use chronik_types::{BrokerId, DirectoryId};
 use openraft::async_runtime::watch::WatchReceiver as _;
 
+use crate::duplicates::DuplicateError;
 use crate::foreign_log;
 use crate::membership::{MembershipError, RequestedRole};
 use crate::network::messages::{
@@ -36,6 +37,21 @@ const CONTACT_TIMEOUT: Duration = Duration::from_secs(3);
 
 fn needs_operator(refusal: &str) -> bool {
     refusal.starts_with(REPLACED) || refusal.starts_with(foreign_log::REFUSAL)
+}
+
+/// Only a confirmed duplicate ends. A suspected one repeats its request.
+fn duplicate_response(error: &DuplicateError) -> Result<Message, MessageError> {
+    match error {
+        DuplicateError::Confirmed { .. } => {
+            let response = JoinResponseHead {
+                error: error.to_string(),
+                is_duplicate: true,
+                ..Default::default()
+            };
+            Ok(encode_message(kind::JOIN_RESPONSE, &response))
+        }
+        DuplicateError::Suspected(_) => Err(MessageError(error.to_string())),
+    }
 }
 
 impl MetadataNode {
@@ -111,7 +127,7 @@ impl MetadataNode {
         let leadership = self.leadership();
         if self.is_elected() {
             let own = self.own.borrow().clone();
-            let joined = self.add_and_promote(None, own).await;
+            let joined = self.add_and_promote(self.node_id, own).await;
             return joined.map_err(|error| error.to_string());
         }
         // The leader in the vote can have been replaced, if its successor cannot reach this node.
@@ -155,6 +171,11 @@ impl MetadataNode {
         let response = response.map_err(|error| format!("node {to}: {error}"))?;
         let response: JoinResponseHead =
             decode_head(&response, kind::JOIN_RESPONSE).map_err(|error| error.to_string())?;
+        if response.is_duplicate {
+            self.processes.record_refusal(&response.error);
+            return Err(response.error);
+        }
+
         if let Some(leader) = response.leader {
             self.learn_address(BrokerId(leader), &response.leader_endpoint);
         }
@@ -178,6 +199,12 @@ impl MetadataNode {
                     .to_owned(),
             ));
         }
+
+        // Each node checks this, because the clone of a leader sends its requests only to followers.
+        if let Err(error) = self.check_only_process(from).await {
+            return duplicate_response(&error);
+        }
+
         let members = request.members.iter().map(|id| parse_directory(id));
         let members = members.collect::<Result<Vec<_>, _>>()?;
         // Read once: a node that is elected after the checks must not add the sender unchecked.
@@ -219,7 +246,7 @@ impl MetadataNode {
             ..Default::default()
         };
         let joined = match is_leader {
-            true => self.add_and_promote(Some(from), member).await,
+            true => self.add_and_promote(from.node_id, member).await,
             false => Err(self.not_leader()),
         };
         match joined {
@@ -251,22 +278,14 @@ impl MetadataNode {
         MembershipError::NotLeader(other)
     }
 
-    /// Performs the next membership steps for the sender `from`, or for this node: adds it or updates
+    /// Performs the next membership steps for `node`, which can be this one: adds it or updates
     /// its entry, then promotes it to voter if it has caught up.
-    async fn add_and_promote(
-        &self,
-        from: Option<&Identity>,
-        member: Member,
-    ) -> Result<(), MembershipError> {
+    async fn add_and_promote(&self, node: BrokerId, member: Member) -> Result<(), MembershipError> {
         if !self.is_elected() || !self.leadership_status().has_lease {
             return Err(self.not_leader());
         }
-        let node = from.map_or(self.node_id, |from| from.node_id);
         let steps = async {
             self.record_move().await?;
-            if let Some(from) = from {
-                self.check_move(from, &member.endpoint).await?;
-            }
             self.add_or_update(node, member, RequestedRole::Unchanged).await?;
             self.promote_if_caught_up(node).await.map(|_| ())
         };

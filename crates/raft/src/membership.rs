@@ -69,17 +69,6 @@ pub enum MembershipError {
         "a member with node id {0} and another directory is connected; check that node.id is unique"
     )]
     NodeIdInUse(BrokerId),
-    /// Another process responds as this member.
-    #[error(
-        "node {node} still responds at {address}; stop it, or give a copy of a cluster its own \
-         controller.quorum.voters"
-    )]
-    AddressInUse {
-        /// The member.
-        node: BrokerId,
-        /// Its current address.
-        address: String,
-    },
     /// The change did not complete before the deadline; it can still complete.
     #[error(
         "timed out waiting for the membership change of the metadata quorum; it may still complete"

@@ -14,7 +14,7 @@ chronik_types::define_mutations! {
     lost_entries_not_resent;
     /// Stored addresses replace the configured ones.
     stored_address_wins;
-    /// The address of a member changes although the member responds at the old one.
+    /// A second process counts as a member, although the member responds at its address.
     move_while_responding;
     /// The leader waits for the response to a probe only as long as between two heartbeats.
     give_up_slow_responses;

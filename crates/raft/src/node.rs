@@ -27,6 +27,7 @@ use tokio::sync::watch;
 use crate::abstention::Abstention;
 use crate::addresses::use_discovered;
 use crate::bootstrap::{BootstrapDecision, DirectoryState, QuorumRole, Voter, probe_response};
+use crate::duplicates::Processes;
 use crate::foreign_log::ForeignLogs;
 use crate::lease::{LeadershipStatus, Lease, LeaseMonitor};
 use crate::log_store::{ElectionCounts, LogStore};
@@ -166,6 +167,7 @@ pub struct MetadataNode {
     pub(crate) voters_are_configured: bool,
     pub(crate) given_up: Arc<Vec<DirectoryId>>,
     pub(crate) foreign_logs: ForeignLogs,
+    pub(crate) processes: Processes,
     pub(crate) peers: Peers,
     suspicions: Suspicions,
     /// Start time of this node. Its acknowledgements from an earlier run are older.
@@ -222,10 +224,12 @@ impl MetadataNode {
             let recovered_end = store.recovered_committed_end().await?.max(snapshot_end);
             let id = node_of(options.node_id);
             let had_leader = store.had_leader();
+            let processes = Processes::default();
             let network = NetworkFactory::new(
                 env.clone(),
                 options.peers.clone(),
                 store.election_pause().clone(),
+                processes.clone(),
             );
             let raft = Raft::new(id, config, network, store.clone(), state);
             let raft = seeded(&env.rng, raft).await?;
@@ -254,6 +258,7 @@ impl MetadataNode {
                 voters_are_configured: options.voters_are_configured,
                 given_up: Arc::new(options.given_up),
                 foreign_logs: ForeignLogs::default(),
+                processes,
                 peers: options.peers,
                 started,
                 had_leader,

@@ -2,6 +2,7 @@
 
 mod abstention;
 mod addresses;
+mod clones;
 mod damage;
 mod foreign_log;
 mod past;

@@ -90,6 +90,9 @@ pub enum StartError {
     /// An operator has declared the data directory lost.
     #[error("{0}")]
     DeclaredLost(String),
+    /// Another process runs with a copy of the data directory.
+    #[error("{0}")]
+    Duplicate(String),
     /// The metadata log belongs to another cluster.
     #[error(
         "the metadata log belongs to cluster {found}, but meta.properties contains {expected}; restore the data directory of this node"
@@ -353,6 +356,7 @@ impl Starting {
                 tokio::select! {
                     biased;
                     reason = self.peers.declared_lost() => return Err(StartError::DeclaredLost(reason)),
+                    reason = broker.metadata.refused_as_duplicate() => return Err(StartError::Duplicate(reason)),
                     joined = lifecycle.join_when(prepare_volumes(&broker, &mut volumes)) => joined?,
                 }
                 check_cluster(&broker)?;
@@ -364,6 +368,7 @@ impl Starting {
             }
             background::spawn(&broker, &lifecycle);
             broker.spawn(lost_quorum::end_when_declared_lost(self.peers, broker.storage.clone()));
+            broker.spawn(end_when_duplicate(broker.metadata.clone(), broker.storage.clone()));
             self.dispatcher.serve_clients(&broker);
             Ok(Node { broker, lifecycle, registry, stop, completions, controlling })
         })
@@ -451,6 +456,12 @@ fn log_recovery(report: &RecoveryReport) {
         replayed_bytes = report.replayed_bytes,
         "storage opened"
     );
+}
+
+/// Ends a running node that is refused as a duplicate: the clone of a node that is only a controller, or an original
+/// that its clone has replaced while it did not respond.
+async fn end_when_duplicate(metadata: MetadataNode, storage: Storage) {
+    storage.primary().fail(metadata.refused_as_duplicate().await);
 }
 
 /// Removes the mark of `journal skip`. The registration has reported the loss, so the replicas have no claim that they

@@ -161,8 +161,7 @@ impl Inner {
         if from.cluster_id != Some(broker.cluster_id) {
             return None;
         }
-        // A node that the quorum has not admitted can have another metadata log. It must not register in this one.
-        if request.kind == kind::FORWARD && broker.metadata.member(from.node_id).is_none() {
+        if request.kind == kind::FORWARD && !may_use_controller(&broker, from).await {
             return Some(control::encode(
                 kind::FORWARDED,
                 &ForwardOutcome::NotController,
@@ -171,6 +170,18 @@ impl Inner {
         }
         respond_to_node(&broker, from.node_id, &request).await
     }
+}
+
+/// Whether `from` may send requests to the controller, above all its registration.
+async fn may_use_controller(broker: &Broker, from: &Identity) -> bool {
+    // A node that the quorum has not admitted can have another metadata log.
+    if broker.metadata.member(from.node_id).is_none() {
+        return false;
+    }
+
+    // The controller would take a clone for a restart, and fence the original. The response to its join request tells
+    // the clone why it is refused.
+    broker.metadata.check_only_process(from).await.is_ok()
 }
 
 /// Handles a control message of another node of this cluster; `None` if it is malformed or unknown.

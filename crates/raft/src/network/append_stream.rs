@@ -291,6 +291,9 @@ where
         if !open.window.acknowledge(response.number) {
             return Err(disconnected("a response is out of order").into());
         }
+        let target = &self.connection.target;
+        target.processes.record_contact(&open.stream.peer, target.env.clock.monotonic());
+
         if response.number < self.first {
             return Ok(None);
         }

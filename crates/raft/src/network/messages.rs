@@ -556,6 +556,9 @@ pub(crate) struct JoinResponseHead {
     /// The `direct_endpoint` of the request, if the leader has stored it instead.
     #[prost(string, tag = "8")]
     pub direct_endpoint: String,
+    /// Whether another process runs with the directory of the sender, which must then end.
+    #[prost(bool, tag = "9")]
+    pub is_duplicate: bool,
 }
 
 /// Encodes a directory id.

@@ -35,6 +35,7 @@ use openraft::raft::{
 use openraft::type_config::alias::SnapshotOf;
 use parking_lot::Mutex;
 
+use crate::duplicates::Processes;
 use crate::election_pause::ElectionPause;
 use crate::network::append_stream::AppendConnection;
 use crate::network::messages::{
@@ -54,12 +55,18 @@ pub(crate) struct NetworkFactory {
     env: Env,
     peers: Peers,
     election_pause: ElectionPause,
+    processes: Processes,
     acknowledged: BTreeMap<(u64, DirectoryId), Arc<Mutex<Acknowledged>>>,
 }
 
 impl NetworkFactory {
-    pub fn new(env: Env, peers: Peers, election_pause: ElectionPause) -> Self {
-        Self { env, peers, election_pause, acknowledged: BTreeMap::new() }
+    pub fn new(
+        env: Env,
+        peers: Peers,
+        election_pause: ElectionPause,
+        processes: Processes,
+    ) -> Self {
+        Self { env, peers, election_pause, processes, acknowledged: BTreeMap::new() }
     }
 }
 
@@ -68,6 +75,7 @@ impl NetworkFactory {
 pub(crate) struct TargetMember {
     pub env: Env,
     pub peers: Peers,
+    pub processes: Processes,
     pub node: u64,
     pub member: Member,
     /// The last acknowledgement of the member, shared by all its clients. It only grows.
@@ -96,10 +104,16 @@ impl RaftNetworkFactory<TypeConfig> for NetworkFactory {
     type Network = MemberClient;
 
     async fn new_client(&mut self, node: u64, member: &Member) -> MemberClient {
-        let (env, peers) = (self.env.clone(), self.peers.clone());
         let acknowledged =
             Arc::clone(self.acknowledged.entry((node, member.directory)).or_default());
-        let target = TargetMember { env, peers, node, member: member.clone(), acknowledged };
+        let target = TargetMember {
+            env: self.env.clone(),
+            peers: self.peers.clone(),
+            processes: self.processes.clone(),
+            node,
+            member: member.clone(),
+            acknowledged,
+        };
         let appends = AppendConnection::new(target.clone());
         MemberClient { target, appends, election_pause: self.election_pause.clone() }
     }

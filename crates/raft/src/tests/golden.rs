@@ -221,6 +221,7 @@ fn fields_for_abstentions_and_moves() {
         is_no_voter: true,
         connect_error: "e".to_owned(),
         direct_endpoint: "d".to_owned(),
+        is_duplicate: true,
         ..Default::default()
     };
     let heads = [open.encode_to_vec(), request.encode_to_vec(), response.encode_to_vec()];
@@ -228,7 +229,7 @@ fn fields_for_abstentions_and_moves() {
     let fields: [&[u8]; 3] = [
         &[0x12, 4, 0x08, 5, 0x10, 13, 0x18, 7],
         &[0x20, 1, 0x2a, 1, 9, 0x32, 1, 8, 0x3a, 1, b'd'],
-        &[0x20, 1, 0x2a, 2, 1, 2, 0x30, 1, 0x3a, 1, b'e', 0x42, 1, b'd'],
+        &[0x20, 1, 0x2a, 2, 1, 2, 0x30, 1, 0x3a, 1, b'e', 0x42, 1, b'd', 0x48, 1],
     ];
     for (head, fields) in heads.iter().zip(fields) {
         assert!(head.ends_with(fields), "{head:?}");

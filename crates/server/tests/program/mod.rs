@@ -217,7 +217,7 @@ pub struct Cluster {
 
 impl Cluster {
     /// A cluster with this number of nodes, of which none runs yet.
-    fn new(name: &str, nodes: usize, settings: &[&str]) -> Self {
+    pub fn new(name: &str, nodes: usize, settings: &[&str]) -> Self {
         Self {
             directory: Directory::new(name),
             ports: (0..nodes).map(|_| (free_port(), free_port())).collect(),

@@ -86,19 +86,4 @@ fn copies_of_the_disks_leave_the_original_cluster_alone() {
     original.start_node(follower, &[]);
     original.wait_until_healthy();
     assert_eq!((records(&original, "orders"), records(&copied, "orders")), (100, 110));
-
-    // One copy has the voters of the original in its configuration.
-    kill_all(&mut copied);
-    original.kill(follower);
-    copy(&data(&original, follower), &data(&copied, follower));
-    original.start_node(follower, &[]);
-    original.wait_until_healthy();
-    let own = copied.ports[follower - 1];
-    copied.ports.clone_from(&original.ports);
-    copied.ports[follower - 1] = own;
-    copied.start_node(follower, &[]);
-    let address = format!("127.0.0.1:{}", original.ports[follower - 1].1);
-    copied.wait_for_log(follower, &format!("node {follower} still responds at {address}"));
-    original.run("topic create later -p 1 -r 3");
-    original.wait_until_healthy();
 }

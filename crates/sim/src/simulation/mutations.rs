@@ -174,5 +174,5 @@ table! {
     lost_entries_not_resent: "the leader does not send entries again that a follower has acknowledged and lost";
     stored_address_wins: "stored addresses of voters replace the configured ones";
     give_up_slow_responses: "the leader of the quorum waits only 100 ms for the response to a probe";
-    move_while_responding: "the address of a member changes although the member responds at the old one";
+    move_while_responding: "a second process counts as a member, although the member responds at its address";
 }

@@ -181,9 +181,9 @@ fn outcome_of(result: Result<(), MembershipError>) -> Outcome {
     let Err(error) = result else { return (ErrorCode::None, None) };
     let code = match error {
         MembershipError::NotLeader(_) => ErrorCode::NotLeaderOrFollower,
-        MembershipError::DuplicateVoter(_)
-        | MembershipError::NodeIdInUse(_)
-        | MembershipError::AddressInUse { .. } => ErrorCode::DuplicateVoter,
+        MembershipError::DuplicateVoter(_) | MembershipError::NodeIdInUse(_) => {
+            ErrorCode::DuplicateVoter
+        }
         MembershipError::NoSuchVoter(_) => ErrorCode::VoterNotFound,
         MembershipError::LastVoter(_)
         | MembershipError::NoMajority { .. }
