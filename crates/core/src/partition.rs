@@ -22,6 +22,7 @@ pub mod cached_topics;
 mod high_watermark;
 pub mod journal_reclaim;
 pub mod latch;
+mod leadership;
 mod locks;
 pub mod log_events;
 pub mod mode;

@@ -12,6 +12,8 @@
 //! **Invariants**
 //! - A driver belongs to one role term of its partition and to one initialization of its stored state. It ends with
 //!   either, and the next fetch loads a new one.
+//! - An acquisition, a renewal and a count write nothing, so a former leader would not notice its successor. Each first needs
+//!   [`Core::confirm_leaderships`].
 //! - Produce requests do no work for share groups: waiting share fetches are ordinary waiters for an offset.
 //! - `sessions`, `drivers` and the state of a driver are never locked together.
 //!
@@ -30,6 +32,7 @@ mod task;
 use std::collections::BTreeMap;
 use std::fmt;
 use std::sync::Arc;
+use std::time::Duration;
 
 use chronik_config_keys::{GroupConfig, OffsetReset};
 use chronik_coordinator::share_state::SharePartitionKey;
@@ -48,6 +51,11 @@ use parking_lot::{Mutex, RwLock};
 use prometheus_client::encoding::DescriptorEncoder;
 
 use crate::queues::driver::ShareDriver;
+
+/// The time in which the replicas must confirm a leader before it acquires records or counts them. Clients repeat these requests.
+pub const READ_CONFIRMATION_TIMEOUT: Duration = Duration::from_secs(1);
+/// The same for a renewal, after whose failure a worker can give up its job. It outlasts the fencing of a silent follower.
+pub const RENEWAL_CONFIRMATION_TIMEOUT: Duration = Duration::from_secs(5);
 
 /// The share sessions and the loaded share partitions of this broker.
 pub struct Queues {

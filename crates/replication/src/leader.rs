@@ -340,6 +340,12 @@ impl Leader {
         1 + self.followers.iter().filter(|follower| follower.in_committed_isr).count()
     }
 
+    /// The followers in the maximal in-sync set.
+    pub fn maximal_isr(&self) -> impl Iterator<Item = BrokerId> + '_ {
+        let members = self.followers.iter().filter(|follower| follower.in_maximal_isr());
+        members.map(|follower| follower.id)
+    }
+
     /// Whether the in-sync set is smaller than `min.insync.replicas`, or than its limit if
     /// that is lower. The broker then rejects `acks=all`, and the high watermark does not advance.
     #[must_use]

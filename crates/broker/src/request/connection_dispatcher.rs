@@ -199,7 +199,7 @@ pub(crate) async fn respond_to_node(
         kind::FORWARD => Some(broker.controller.handle_forwarded(from, request).await),
         kind::RELAY => Some(router::route_relayed(broker, request).await),
         kind::DESCRIBE_LOG_EXTENTS => unclean_recovery::logs::handle(&broker.core, request).await,
-        kind::DESCRIBE_FENCING => Some(outdated_image::describe(broker, from, request.version)),
+        kind::DESCRIBE_FENCING => outdated_image::describe(broker, from, request),
         kind::CLIENT_REQUEST => client_relay::handle(broker, request).await,
         kind::DETOUR => detour::handle(broker, request).await,
         kind::APPEND => internal_log::APPEND.handle(broker, request).await,

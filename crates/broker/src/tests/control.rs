@@ -372,7 +372,10 @@ fn recovery_samples(version: u32) -> [Sample; 15] {
         forward("AlterPartition with unconnected brokers", Request::AlterPartition(alone)),
         sample(kind::DESCRIBE_LOG_EXTENTS, "", &vec![(tp, leader_epoch)], version),
         sample(kind::LOG_EXTENTS, "", &Ok::<_, ErrorCode>(extents), version),
-        sample(kind::DESCRIBE_FENCING, "", &(), version),
+        match version {
+            ..15 => sample(kind::DESCRIBE_FENCING, "", &(), version),
+            _ => sample(kind::DESCRIBE_FENCING, "with epochs", &vec![(tp, leader_epoch)], version),
+        },
         sample(kind::FENCING, "", &Some(newer), version),
         sample(kind::CLIENT_REQUEST, "", &client, version),
         sample(kind::CLIENT_RESPONSE, "", &(), version),

@@ -12,8 +12,8 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use chronik_coordinator::share_state::{
-    InitialState, Replace, SharePartitionKey, StateChange, StoredDelivery, StoredRange,
-    coordinator_epoch,
+    InitialState, Operation, Outcome, Replace, SharePartitionKey, StateChange, StateRequest,
+    StoredDelivery, StoredRange, Write, coordinator_epoch,
 };
 use chronik_coordinator_runtime::share_state::{leader_of, *};
 use chronik_protocol::header::decode_response;
@@ -108,6 +108,27 @@ async fn the_state_survives_pruning_and_the_loss_of_both_leaders() {
     let late = write(&second.coordinators, &key.group, &partition, epoch, accepted(0, 0)).await;
     assert_eq!(late, Err(ErrorCode::FencedLeaderEpoch));
     assert_eq!(describe(&second.coordinators, key).await.unwrap().unwrap().completed, 2);
+    cluster.stop().await;
+}
+
+#[tokio::test]
+async fn a_shard_answers_a_check_only_while_its_replicas_confirm_it() {
+    let cluster = start().await;
+    cluster.create_topic(SHARE_GROUP_STATE, 1, &[1, 2]);
+    let tp = TopicPartition { topic_id: cluster.create_topic("jobs", 1, &[1]), partition: 0 };
+    let key = initialize(&cluster, tp).await;
+    let coordinators = &cluster.broker(1).coordinators;
+    let partition = cluster.broker(1).partitions.by_id(tp).unwrap();
+    let epoch = open(coordinators, &key.group, &partition).await.unwrap().epoch;
+
+    let leader_epoch = partition.leader_epoch();
+    let check = Write { leader_epoch, epoch, change: StateChange::default() };
+    let requests = [StateRequest { key, operation: Operation::Write(check) }];
+    let execute = async || coordinators.share_state.execute(coordinators, &requests).await;
+    wait_for("the check", &execute, |outcomes| *outcomes == [Ok(Outcome::Done)]).await;
+
+    cluster.close_listener(2).await;
+    assert_eq!(execute().await, [Err(ErrorCode::NotCoordinator)]);
     cluster.stop().await;
 }
 

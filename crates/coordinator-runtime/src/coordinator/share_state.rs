@@ -7,18 +7,21 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use chronik_coordinator::share_state::{
-    LowerStates, Outcome, RequiredOffset, ShareStateShard, StateRequest, StateRequests,
+    LowerStates, Operation, Outcome, RequiredOffset, ShareStateShard, StateChange, StateRequest,
+    StateRequests,
 };
 use chronik_core::control::{self, kind};
 use chronik_peer::Message;
 use chronik_types::{ErrorCode, PartitionId};
-use futures_util::future::join_all;
+use futures_util::future::{join, join_all};
 
 use crate::Coordinators;
 use crate::coordinator::{Coordinator, ExecuteActions, ShardTerm, internal_client};
 
 /// The time between two advances of the log start offsets.
 const PRUNE_INTERVAL: Duration = Duration::from_secs(30);
+/// The time in which the replicas of a shard must confirm its leader for a check.
+const CONFIRMATION_TIMEOUT: Duration = Duration::from_secs(1);
 
 /// The coordinator of the state of share partitions.
 pub type ShareCoordinator = Coordinator<ShareStateShard>;
@@ -54,10 +57,8 @@ impl ShareCoordinator {
         }
 
         let calls = by_shard.into_iter().map(|(partition, (positions, requests))| async move {
-            let requests = StateRequests(requests);
-            let pending = self.submit_to(runtime, internal_client(), partition, &requests).await;
-            let response = pending.ok()?.response().await.ok()?;
-            Some(positions.into_iter().zip(response.0))
+            let outcomes = self.execute_in(runtime, partition, StateRequests(requests)).await?;
+            Some(positions.into_iter().zip(outcomes))
         });
 
         for (position, outcome) in join_all(calls).await.into_iter().flatten().flatten() {
@@ -66,6 +67,35 @@ impl ShareCoordinator {
             }
         }
         outcomes
+    }
+
+    /// The outcomes of the operations of one shard; `None` if it does not respond.
+    async fn execute_in(
+        &self,
+        runtime: &Arc<Coordinators>,
+        shard: PartitionId,
+        requests: StateRequests<'_>,
+    ) -> Option<Vec<Result<Outcome, ErrorCode>>> {
+        let response = async {
+            let pending = self.submit_to(runtime, internal_client(), shard, &requests).await;
+            pending.ok()?.response().await.ok()
+        };
+        // A check has no record whose replication would show that this shard still has the latest state.
+        let has_checks = requests.0.iter().any(|request| is_check(request));
+        let is_confirmed = async {
+            let partition = has_checks.then(|| Self::leader_partition(runtime, shard));
+            let Some(Ok(partition)) = partition else { return false };
+            runtime.core.confirm_leadership(&partition, CONFIRMATION_TIMEOUT).await
+        };
+        let (response, is_confirmed) = join(response, is_confirmed).await;
+
+        let mut outcomes = response?.0;
+        for (request, outcome) in requests.0.iter().zip(&mut outcomes) {
+            if is_check(request) && !is_confirmed {
+                *outcome = Err(ErrorCode::NotCoordinator);
+            }
+        }
+        Some(outcomes)
     }
 
     /// Lowers the state in a shard during a restore. Returns whether all of it is lowered and replicated.
@@ -106,4 +136,9 @@ impl ShareCoordinator {
             }
         }
     }
+}
+
+/// Whether an operation only checks the epochs of a share partition.
+fn is_check(request: &StateRequest) -> bool {
+    matches!(&request.operation, Operation::Write(write) if write.change == StateChange::default())
 }

@@ -9,14 +9,15 @@
 //! - Only a committed image of another node is evidence. Without a quorum nothing is committed, so leaders continue.
 //! - The roles of partitions do not change, because only the image can give them a new epoch.
 //!
-//! **Not here:** the requests of clients meanwhile (`request::client_relay`).
+//! **Not here:** the requests of clients meanwhile (`request::client_relay`); the confirmation of single leaderships
+//! (`partition::leadership`).
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
 
-use chronik_peer::Message;
-use chronik_types::{BrokerId, Monotonic, Offset};
+use chronik_peer::{CallError, Message};
+use chronik_types::{BrokerId, LeaderEpoch, Monotonic, Offset, TopicPartition};
 use futures_util::future::join_all;
 use parking_lot::Mutex;
 use tokio::sync::watch;
@@ -26,6 +27,11 @@ use crate::{Core, mutations};
 
 /// The time in which a node that is in contact with the controller applies a committed change.
 const APPLY_TIME: Duration = Duration::from_millis(100);
+/// The protocol version from which [`kind::DESCRIBE_FENCING`] has [`LedEpochs`].
+const LED_EPOCHS_VERSION: u32 = 15;
+
+/// Partitions that the sender of a request leads, each with its leader epoch.
+pub(crate) type LedEpochs = Vec<(TopicPartition, LeaderEpoch)>;
 
 /// What this broker knows about newer images on other nodes.
 #[derive(Default)]
@@ -132,9 +138,7 @@ pub async fn run(core: Arc<Core>) {
 /// Asks `node` whether this broker is replaced in its image, and keeps that as evidence unless this image follows soon.
 async fn compare(core: &Core, node: BrokerId, timeout: Duration) {
     let asked_at = core.now();
-    let response: Result<Option<NewerImage>, _> =
-        core.ask(node, (kind::DESCRIBE_FENCING, &()), kind::FENCING, core.after(timeout)).await;
-    let Ok(newer) = response else { return };
+    let Ok(newer) = ask(core, node, &LedEpochs::new(), core.after(timeout)).await else { return };
     let Some(NewerImage { end, serves_clients }) = newer else {
         core.outdated_image.confirmed_at.lock().insert(node, asked_at);
         return;
@@ -162,14 +166,40 @@ async fn compare(core: &Core, node: BrokerId, timeout: Duration) {
     });
 }
 
-/// Handles [`kind::DESCRIBE_FENCING`].
-pub fn describe(core: &Core, from: BrokerId, version: u32) -> Message {
+/// The image of `node`, if this broker is replaced in it: as a whole, or in one of the partitions `led`.
+pub(crate) async fn ask(
+    core: &Core,
+    node: BrokerId,
+    led: &LedEpochs,
+    deadline: Monotonic,
+) -> Result<Option<NewerImage>, CallError> {
+    let request = |version| match version >= LED_EPOCHS_VERSION {
+        true => control::encode(kind::DESCRIBE_FENCING, led, version),
+        false => control::encode(kind::DESCRIBE_FENCING, &(), version),
+    };
+    let reply = core.call_with(node, request, deadline).await?;
+    control::decode_response(kind::FENCING, &reply)
+        .map_err(|error| CallError::Unknown(error.to_string()))
+}
+
+/// Handles [`kind::DESCRIBE_FENCING`]; `None` if the message is malformed.
+pub fn describe(core: &Core, from: BrokerId, request: &Message) -> Option<Message> {
+    let led: LedEpochs = match request.version >= LED_EPOCHS_VERSION {
+        true => control::decode_request(kind::DESCRIBE_FENCING, request).ok()?,
+        false => Vec::new(),
+    };
+
     let is_current = !core.is_outdated();
     let committed = core.committed.borrow();
     let image = &committed.image;
-    let is_replaced =
+    let is_fenced =
         image.broker(from).is_none_or(|sender| !sender.is_active() || sender.disk_stalled);
+    let has_later_epoch = |(tp, epoch): &(TopicPartition, LeaderEpoch)| {
+        image.partition(*tp).is_some_and(|state| state.leader_epoch > *epoch)
+    };
+    let is_replaced = is_fenced || led.iter().any(has_later_epoch);
+
     let serves_clients = is_current && image.is_active(core.options.node_id);
     let newer = is_replaced.then(|| NewerImage { end: committed.end(), serves_clients });
-    control::encode(kind::FENCING, &newer, version)
+    Some(control::encode(kind::FENCING, &newer, request.version))
 }

@@ -64,6 +64,11 @@ impl JobDelivery {
         &self.jobs
     }
 
+    /// The number of records that it can still take.
+    pub fn wanted_records(&self) -> i64 {
+        self.limits.records
+    }
+
     /// Whether it takes no further record.
     pub fn is_complete(&self) -> bool {
         self.limits.records <= 0

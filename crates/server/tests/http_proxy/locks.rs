@@ -2,6 +2,7 @@
 
 use std::{thread, time::Duration};
 
+use rustix::process::{Pid, Signal, kill_process};
 use serde_json::{Value, json};
 
 use super::{
@@ -49,6 +50,46 @@ fn a_stop_ends_only_the_locks_of_its_partitions_and_costs_no_attempt() {
     assert!(again.iter().all(|job| job["delivery_count"] == 1), "{again:?}");
     settle(&nodes[2], "accept", &Vec::from_iter(&again), 204);
     assert_eq!(depth(&nodes[1]), [0, 0, 0]);
+}
+
+#[test]
+fn a_leader_that_is_cut_off_delivers_no_accepted_job() {
+    let nodes = [(); 3].map(|()| Http::new());
+    let listeners = nodes.each_ref().map(Http::setting);
+    let one_shard = "share.coordinator.state.topic.num.partitions=1";
+    let settings = listeners.each_ref().map(|listener| [listener.as_str(), one_shard]);
+    let mut cluster = Cluster::start_each("http-cut-off", settings.each_ref().map(|one| &one[..]));
+
+    // Each node leads a partition, so one of them also has its state.
+    cluster.run("topic create t -p 3 -r 3 -c min.insync.replicas=2");
+    nodes[0].write("t", 0..30, 3);
+    let jobs = receive_all(&nodes[0], 30);
+    let leader_of = |topic: &str, partition: &Value| {
+        let described =
+            nodes[0].expect(&format!("GET /topics/{topic}/partitions/{partition}"), "", 200);
+        described["leader"].as_u64().unwrap() as usize
+    };
+    let old_id = leader_of("__share_group_state", &json!(0));
+    let old = &nodes[old_id - 1];
+    let other = &nodes[old_id % 3];
+    let kept = jobs.iter().find(|job| leader_of("t", &job["partition"]) == old_id).unwrap();
+    settle(old, "release", &Vec::from_iter(jobs.iter().filter(|job| *job != kept)), 204);
+    assert_eq!(depth(old), [29, 1, 0]);
+
+    // The other nodes replace it while it is suspended, and end before they can tell it.
+    let suspended = Pid::from_child(cluster.nodes[old_id - 1].as_ref().unwrap());
+    kill_process(suspended, Signal::STOP).unwrap();
+    let brokers = || other.expect("GET /brokers", "", 200)["brokers"].clone();
+    wait_for("the fencing", brokers, |brokers| brokers.as_array().unwrap().len() == 2);
+    settle(other, "accept", &Vec::from_iter(&receive_all(other, 30)), 204);
+    (1..=3).filter(|id| *id != old_id).for_each(|id| cluster.kill(id));
+    kill_process(suspended, Signal::CONT).unwrap();
+
+    thread::scope(|scope| {
+        scope.spawn(|| old.expect("POST /queues/q/topics/t/receive?max_records=100", "", 503));
+        let renewal = json!({"receipts": [kept["receipt"]]}).to_string();
+        assert_ne!(old.send("POST /queues/q/renew", &renewal).status, 204);
+    });
 }
 
 #[test]

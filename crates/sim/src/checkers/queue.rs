@@ -1,7 +1,8 @@
 //! Checker of a share group: the deliveries, acknowledgements and dead letters of each record.
 //!
-//! A leader acquires records without a write, so a former leader can still deliver them. The checks
-//! therefore compare two requests only if their nodes or leader epochs prove their order.
+//! A leader acquires records without a write, and its replicas cannot tell it of an unclean election. So a
+//! former leader can still deliver records, and the checks compare two requests only if their nodes or
+//! leader epochs prove their order.
 
 #[cfg(test)]
 mod tests;

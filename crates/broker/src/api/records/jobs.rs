@@ -17,7 +17,6 @@ use chronik_protocol::messages::{
 };
 use chronik_security::acl::Operation;
 use chronik_types::{ErrorCode, Offset, TopicId, TopicPartition};
-use futures_util::future::try_join_all;
 
 use crate::api::groups::is_enabled;
 use crate::request::context::RequestContext;
@@ -64,8 +63,7 @@ pub(crate) async fn count(
         let topic = find_topic(ctx, TopicId(request.topic_id), Operation::Describe)?;
         let group = Arc::from(&*request.group_id);
         let partitions = existing_partitions(&topic, &request.partitions)?;
-        let depth_of = |tp| depth::of(&ctx.broker.features.queues, &group, tp);
-        try_join_all(Vec::from_iter(partitions.into_iter().map(depth_of))).await
+        depth::of(&ctx.broker.features.queues, &group, &partitions).await
     };
 
     let mut response = CountJobsResponse::default();

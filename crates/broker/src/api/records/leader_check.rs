@@ -11,7 +11,7 @@ use chronik_core::partition::Partition;
 use chronik_types::{LeaderEpoch, TopicPartition};
 use tokio::sync::OnceCell;
 
-/// The other partitions of the request wait this long while the controller does not respond.
+/// The other partitions of the request wait this long while the controller or a replica does not respond.
 const TIMEOUT: Duration = Duration::from_secs(1);
 
 /// The check for one request, which asks the controller at most once.
@@ -30,7 +30,11 @@ impl LeaderCheck {
         if core.image().partition(partition.tp).is_some_and(|state| state.replicas.len() == 1) {
             return true;
         }
+
+        // Only the controller knows of an unclean election. But it can be this node, or be cut off together with it, and its
+        // lease does not exclude a successor.
         self.controller_confirms(core, partition.tp, partition.leader_epoch()).await
+            && core.confirm_leadership(partition, TIMEOUT).await
     }
 
     /// Whether no successor can have records after the end of this broker's log. Many requests ask for that end, so recent

@@ -5,8 +5,9 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use chronik_core::error::RequestError;
-use chronik_features::queues::ShareSettings;
+use chronik_core::partition::Partition;
 use chronik_features::queues::driver::PendingWrite;
+use chronik_features::queues::{RENEWAL_CONFIRMATION_TIMEOUT, ShareSettings};
 use chronik_metadata::GroupFeature;
 use chronik_monitoring::metrics::phases::Phase;
 use chronik_protocol::messages::{
@@ -34,9 +35,15 @@ pub(super) type Requested<'r> = BTreeMap<TopicPartition, &'r [AcknowledgementBat
 
 /// The acknowledgements of a request after they are applied.
 #[derive(Default)]
-pub(super) struct AppliedAcknowledgements(
-    Vec<(TopicPartition, Result<Option<PendingWrite>, RequestError>)>,
-);
+pub(super) struct AppliedAcknowledgements(Vec<(TopicPartition, Result<Applied, RequestError>)>);
+
+/// What the success of the acknowledgements of one partition depends on.
+enum Applied {
+    Done,
+    Write(PendingWrite),
+    /// They only renew locks, which end with the leadership of this partition.
+    Renewal(Arc<Partition>),
+}
 
 /// Handles ShareAcknowledge.
 pub(crate) async fn handle(
@@ -108,10 +115,10 @@ pub(super) fn apply(
     for (&tp, batches) in requested {
         let result = match validate(ctx, tp, batches, is_renewal) {
             Err(code) => Err(RequestError::from(code)),
-            Ok(valid) if valid.is_empty() => Ok(None),
+            Ok(valid) if valid.is_empty() => Ok(Applied::Done),
             Ok(valid) => {
                 has_valid = true;
-                apply_valid(ctx, session, tp, &valid, config)
+                apply_valid(ctx, session, tp, &valid, is_renewal, config)
             }
         };
         results.push((tp, result));
@@ -157,15 +164,18 @@ fn apply_valid(
     session: &SessionHandle,
     tp: TopicPartition,
     acknowledgements: &Acknowledgements<'_>,
+    is_renewal: bool,
     config: &ShareConfig,
-) -> Result<Option<PendingWrite>, RequestError> {
+) -> Result<Applied, RequestError> {
     let broker = &ctx.broker;
-    if let Some(driver) = broker.features.queues.loaded(&session.group, tp) {
-        return driver.acknowledge(
-            &broker.features.queues,
-            &session.member,
-            acknowledgements,
-            config,
+    let queues = &broker.features.queues;
+    if let Some(driver) = queues.loaded(&session.group, tp) {
+        return Ok(
+            match driver.acknowledge(queues, &session.member, acknowledgements, config)? {
+                Some(write) => Applied::Write(write),
+                None if is_renewal => Applied::Renewal(Arc::clone(&driver.partition)),
+                None => Applied::Done,
+            },
         );
     }
 
@@ -182,14 +192,24 @@ impl AppliedAcknowledgements {
     pub async fn results(self, ctx: &RequestContext) -> Vec<(TopicPartition, RequestError)> {
         let mut results = Vec::with_capacity(self.0.len());
         ctx.phase_ended(Phase::Process);
+        let renewed = Vec::from_iter(self.0.iter().filter_map(|(_, applied)| match applied {
+            Ok(Applied::Renewal(partition)) => Some(&**partition),
+            _ => None,
+        }));
+        let confirmed =
+            ctx.broker.confirm_leaderships(&renewed, RENEWAL_CONFIRMATION_TIMEOUT).await;
+
         for (tp, applied) in self.0 {
             let result = match applied {
-                Ok(Some(write)) => write.result().await.map_err(|code| {
+                Ok(Applied::Write(write)) => write.result().await.map_err(|code| {
                     let message = "The acknowledgement could not be stored. \
                                    The records can be delivered again.";
                     RequestError::with_message(code, message)
                 }),
-                Ok(None) => Ok(()),
+                Ok(Applied::Renewal(_)) if !confirmed.contains(&tp) => {
+                    Err(ErrorCode::NotLeaderOrFollower.into())
+                }
+                Ok(Applied::Renewal(_) | Applied::Done) => Ok(()),
                 Err(error) => Err(error),
             };
             results.push((tp, result.err().unwrap_or(ErrorCode::None.into())));

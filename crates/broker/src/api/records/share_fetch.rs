@@ -8,12 +8,14 @@ mod response;
 
 use std::ops::Range;
 use std::sync::Arc;
+use std::time::Duration;
 
 use chronik_config_keys::OffsetReset;
+use chronik_core::Core;
 use chronik_core::partition::latch::Latch;
-use chronik_features::queues::ShareSettings;
 use chronik_features::queues::acquire::{AcquiredBatches, FetchBudget};
 use chronik_features::queues::driver::{Readiness, ShareDriver};
+use chronik_features::queues::{READ_CONFIRMATION_TIMEOUT, ShareSettings};
 use chronik_log::{LogRead, ReadLimit};
 use chronik_monitoring::metrics::phases::Phase;
 use chronik_protocol::messages::{ShareFetchRequest, ShareFetchResponse};
@@ -28,6 +30,9 @@ use crate::request::handler::Deferred;
 /// The values of `ShareAcquireMode` (KIP-1206).
 const BATCH_OPTIMIZED: i8 = 0;
 const RECORD_LIMIT: i8 = 1;
+/// The time for which a waiting request keeps a confirmation of the leader. Each new record wakes all waiting members, and
+/// most of them get nothing.
+const CONFIRMATION_LIFETIME: Duration = Duration::from_millis(500);
 
 /// A request whose session is updated.
 struct ShareFetch {
@@ -46,6 +51,17 @@ struct FetchedPartition {
     driver: Option<Arc<ShareDriver>>,
     error: ErrorCode,
     acquired: AcquiredBatches,
+    /// The time at which this request has last asked the replicas with success.
+    confirmed_at: Option<Monotonic>,
+}
+
+/// A partition that has records for the request.
+struct ReadyPartition<'f> {
+    part: &'f mut FetchedPartition,
+    driver: Arc<ShareDriver>,
+    /// The first available record.
+    next: Offset,
+    readable: Range<Offset>,
 }
 
 /// Handles ShareFetch.
@@ -123,9 +139,12 @@ fn begin(
     if request.is_renew_ack {
         partitions.clear();
     }
-    let partitions = partitions.into_iter().map(|of_session| {
-        let acquired = AcquiredBatches::default();
-        FetchedPartition { of_session, driver: None, error: ErrorCode::None, acquired }
+    let partitions = partitions.into_iter().map(|of_session| FetchedPartition {
+        of_session,
+        driver: None,
+        error: ErrorCode::None,
+        acquired: AcquiredBatches::default(),
+        confirmed_at: None,
     });
     let min_bytes = usize::try_from(request.min_bytes).unwrap_or(0).min(budget.max_bytes);
     let default_reset =
@@ -192,6 +211,15 @@ impl ShareFetch {
             is_last = !broker.until(deadline, latch.opened()).await;
             ctx.phase_ended(Phase::Wait);
         }
+
+        // A leader that is cut off can neither load nor check the state. Without an error, its clients would stay with it.
+        if self.budget.is_empty {
+            let awaits_state = |part: &&mut FetchedPartition| {
+                part.driver.as_ref().is_some_and(|driver| driver.awaits_state())
+            };
+            let waiting = self.partitions.iter_mut().filter(awaits_state).collect();
+            refuse_unconfirmed(broker, waiting).await;
+        }
         Ok(())
     }
 
@@ -210,18 +238,24 @@ impl ShareFetch {
             match isolation.readable_end(broker, &driver.partition.log).await {
                 Ok((end, offsets)) if next < end => {
                     let start = driver.partition.log_start_with(offsets.start);
-                    ready.push((part, driver, next, start..end));
+                    ready.push(ReadyPartition { part, driver, next, readable: start..end });
                 }
                 Ok(_) => isolation.notify_beyond(&driver.partition, next, latch),
                 Err(code) => part.error = code,
             }
         }
 
-        let sizes = ready.iter().map(|(_, driver, next, readable)| {
+        let sizes = ready.iter().map(|ReadyPartition { driver, next, readable, .. }| {
             available_bytes(driver, *next..readable.end, *min_bytes)
         });
         let is_enough = is_last || *min_bytes <= 1 || sizes.sum::<usize>() >= *min_bytes;
-        for (part, driver, next, readable) in ready {
+        if is_enough {
+            let parts = ready.iter_mut().map(|one| &mut *one.part).collect();
+            refuse_unconfirmed(broker, parts).await;
+            ready.retain(|one| one.part.driver.is_some());
+        }
+
+        for ReadyPartition { part, driver, next, readable } in ready {
             let end = readable.end;
             if is_enough
                 && budget.limits.max_records > 0
@@ -283,6 +317,26 @@ impl FetchedPartition {
             Readiness::Ended(Some(code)) => self.error = code,
         }
         None
+    }
+}
+
+/// Sends the client to another leader for each partition whose replicas do not confirm this one. A successor can have
+/// completed the records.
+async fn refuse_unconfirmed(core: &Core, mut parts: Vec<&mut FetchedPartition>) {
+    let now = core.now();
+    parts.retain(|part| part.confirmed_at.is_none_or(|at| now.since(at) >= CONFIRMATION_LIFETIME));
+
+    let drivers = parts.iter().filter_map(|part| part.driver.as_ref());
+    let led = Vec::from_iter(drivers.map(|driver| &*driver.partition));
+    let confirmed = core.confirm_leaderships(&led, READ_CONFIRMATION_TIMEOUT).await;
+
+    for part in parts {
+        if confirmed.contains(&part.of_session.tp) {
+            part.confirmed_at = Some(now);
+        } else {
+            part.driver = None;
+            part.error = ErrorCode::NotLeaderOrFollower;
+        }
     }
 }
 

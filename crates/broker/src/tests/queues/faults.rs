@@ -1,5 +1,10 @@
 //! Changes of leaders, failed writes, and state that is reset or deleted.
 
+use chronik_core::control::{self, kind};
+use chronik_core::node::outdated_image::{self, NewerImage};
+use chronik_peer::VERSIONS;
+use chronik_types::{BrokerId, LeaderEpoch};
+
 use super::*;
 
 async fn cluster(brokers: i32) -> Cluster {
@@ -30,6 +35,47 @@ async fn a_new_leader_delivers_what_was_not_accepted_and_the_old_one_names_it() 
     assert_eq!(queue.member("first").fetch(&[]).await, [(1, 1, 1), (4, 4, 2)]);
     eventually("the old leader unloads", || old.broker.features.queues.drivers.read().is_empty())
         .await;
+    queue.cluster.stop().await;
+}
+
+#[tokio::test]
+async fn a_leader_neither_delivers_nor_renews_until_its_replica_answers() {
+    // Broker 1 also has the state, so only broker 2 can tell it about a successor.
+    let mut queue = Queue::on(cluster(2).await, &[1, 2]).await;
+    queue.produce("a", 2).await;
+    let mut member = queue.member("first");
+    assert_eq!(member.fetch(&[]).await, [(0, 1, 1)]);
+    queue.produce("b", 1).await;
+
+    queue.cluster.close_listener(2).await;
+    let response = member.fetch_within(&[], LONG_WAIT_MS).await;
+    assert_eq!(acquired(&response), []);
+    assert_eq!(partition_error(&response), ErrorCode::NotLeaderOrFollower);
+    assert_eq!(member.acknowledge(&[(0, 0, RENEW)]).await, ErrorCode::NotLeaderOrFollower);
+
+    queue.cluster.reopen_listener(2).await;
+    assert_eq!(member.acknowledge(&[(0, 0, RENEW)]).await, ErrorCode::None);
+    assert_eq!(member.fetch(&[]).await, [(2, 2, 1)]);
+    queue.cluster.stop().await;
+}
+
+#[tokio::test]
+async fn a_replica_names_its_image_to_a_leader_of_an_earlier_epoch() {
+    let queue = Queue::on(cluster(2).await, &[1, 2]).await;
+    queue.cluster.fence(1);
+    queue.cluster.unfence(1);
+
+    // Broker 1 is active, as after a planned change of leaders.
+    let is_replaced = |epoch: LeaderEpoch| {
+        let led = vec![(queue.tp, epoch)];
+        let request = control::encode(kind::DESCRIBE_FENCING, &led, VERSIONS.max);
+        let reply = outdated_image::describe(queue.cluster.broker(2), BrokerId(1), &request);
+        let newer: Option<NewerImage> =
+            control::decode_response(kind::FENCING, &reply.unwrap()).unwrap();
+        newer.is_some()
+    };
+    assert!(is_replaced(LeaderEpoch::ZERO));
+    assert!(!is_replaced(queue.cluster.state(queue.tp).leader_epoch));
     queue.cluster.stop().await;
 }
 

@@ -123,6 +123,11 @@ impl LeaderPartition {
         self.leader.is_high_watermark_current()
     }
 
+    /// See [`Leader::maximal_isr`].
+    pub fn maximal_isr(&self) -> Vec<BrokerId> {
+        self.leader.maximal_isr().collect()
+    }
+
     /// See [`Leader::isr_len`].
     pub fn isr_len(&self) -> usize {
         self.leader.isr_len()

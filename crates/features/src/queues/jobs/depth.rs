@@ -1,13 +1,15 @@
-//! The depth of a queue in one partition.
+//! The depth of a queue in the partitions of one leader.
 
 use std::sync::Arc;
 
 use chronik_config_keys::OffsetReset;
 use chronik_coordinator::share_state::SharePartitionKey;
 use chronik_coordinator_runtime::share_state;
+use chronik_core::partition::Partition;
 use chronik_types::{ErrorCode, TopicPartition};
+use futures_util::future::try_join_all;
 
-use crate::queues::{Queues, group_config, task};
+use crate::queues::{Queues, READ_CONFIRMATION_TIMEOUT, group_config, task};
 
 /// The numbers of records that are not done.
 #[derive(Clone, Copy, Debug, Default)]
@@ -18,12 +20,37 @@ pub struct Depth {
     pub delayed: i64,
 }
 
-/// Loads nothing, and stores no start offset. A new group has the records that its first worker would get.
+/// The depth in each of these partitions. It loads nothing, and stores no start offset. A new group has the records that its
+/// first worker would get.
 ///
 /// # Errors
-/// If this broker does not lead the partition, or the state is not available.
-pub async fn of(queues: &Queues, group: &Arc<str>, tp: TopicPartition) -> Result<Depth, ErrorCode> {
-    let partition = queues.core.partitions.by_id(tp).map_err(|error| error.code)?;
+/// If this broker does not lead a partition, or the state is not available.
+pub async fn of(
+    queues: &Queues,
+    group: &Arc<str>,
+    partitions: &[TopicPartition],
+) -> Result<Vec<Depth>, ErrorCode> {
+    let mut opened = Vec::new();
+    for tp in partitions {
+        opened.push(queues.core.partitions.by_id(*tp).map_err(|error| error.code)?);
+    }
+
+    let led = Vec::from_iter(opened.iter().map(Arc::as_ref));
+    let confirmed = queues.core.confirm_leaderships(&led, READ_CONFIRMATION_TIMEOUT).await;
+    if !partitions.iter().all(|tp| confirmed.contains(tp)) {
+        return Err(ErrorCode::NotLeaderOrFollower);
+    }
+
+    let depths = Vec::from_iter(led.iter().map(|partition| of_partition(queues, group, partition)));
+    try_join_all(depths).await
+}
+
+async fn of_partition(
+    queues: &Queues,
+    group: &Arc<str>,
+    partition: &Partition,
+) -> Result<Depth, ErrorCode> {
+    let tp = partition.tp;
     if partition.has_ended() || partition.check_readable().is_err() {
         return Err(ErrorCode::NotLeaderOrFollower);
     }
@@ -45,7 +72,7 @@ pub async fn of(queues: &Queues, group: &Arc<str>, tp: TopicPartition) -> Result
         None if describe(TopicPartition { partition: 0, ..tp }).await?.is_some() => log_start,
         _ => {
             let reset = group_config(queues, group).offset_reset();
-            task::initial_offset(queues, &partition, reset.unwrap_or(OffsetReset::Earliest)).await?
+            task::initial_offset(queues, partition, reset.unwrap_or(OffsetReset::Earliest)).await?
         }
     };
     let first = start.max(log_start);

@@ -3,20 +3,21 @@
 //! A worker waits at several leaders at once. If those locked records for it, it would get more than it has asked for.
 
 use std::collections::BTreeMap;
+use std::ops::Range;
 use std::sync::Arc;
 
 use chronik_config_keys::OffsetReset;
 use chronik_core::metrics::racks::TrafficKind;
 use chronik_core::partition::latch::Latch;
-use chronik_features::queues::ShareSettings;
 use chronik_features::queues::driver::{Readiness, ShareDriver};
 use chronik_features::queues::jobs::{Job, JobDelivery, JobLimits};
+use chronik_features::queues::{READ_CONFIRMATION_TIMEOUT, ShareSettings};
 use chronik_protocol::codec::Records;
 use chronik_protocol::messages::{ReceiveJobsRequest, ReceiveJobsResponse, ReceivedJob};
 use chronik_security::acl::Operation;
 use chronik_security::quota::Quota;
 use chronik_share::{Counts, ReceiptHolder};
-use chronik_types::{ErrorCode, Monotonic, TopicId, TopicPartition, Uuid};
+use chronik_types::{ErrorCode, Monotonic, Offset, TopicId, TopicPartition, Uuid};
 
 use super::{existing_partitions, find_topic};
 use crate::request::context::RequestContext;
@@ -39,12 +40,31 @@ struct Receive {
 }
 
 /// What a partition can offer.
-#[derive(Clone, Copy, PartialEq, Eq)]
 enum Supply {
     Nothing,
-    Available,
+    Available(ReadyPartition),
     /// It is not known yet, and the latch opens when it is.
     Pending,
+}
+
+/// A partition that has available records.
+struct ReadyPartition {
+    driver: Arc<ShareDriver>,
+    /// The first of them.
+    next: Offset,
+    readable: Range<Offset>,
+}
+
+/// The result of one pass over the partitions, besides jobs.
+#[derive(Default)]
+struct Pass {
+    has_available: bool,
+    /// Whether the latch will open with news of a partition.
+    is_pending: bool,
+    /// Whether the replicas of a partition have not confirmed this leader.
+    is_unconfirmed: bool,
+    /// The first one.
+    error: Option<ErrorCode>,
 }
 
 /// Handles ReceiveJobs.
@@ -106,22 +126,10 @@ impl Receive {
         let broker = Arc::clone(&self.ctx.broker);
         loop {
             let latch = Arc::new(Latch::new(1));
-            let mut error = None;
-            let mut supplies = Vec::new();
-            for tp in self.partitions.clone() {
-                if self.delivery.as_ref().is_some_and(JobDelivery::is_complete) {
-                    break;
-                }
-                match self.visit(tp, &latch).await {
-                    Ok(supply) => supplies.push(supply),
-                    Err(code) => error = error.or(Some(code)),
-                }
-            }
-
-            let is_pending = supplies.contains(&Supply::Pending);
+            let Pass { has_available, is_pending, error, .. } = self.pass(&latch).await;
             let is_done = match &self.delivery {
                 Some(delivery) => !delivery.jobs().is_empty() || !is_pending,
-                None => supplies.contains(&Supply::Available) || error.is_some(),
+                None => has_available || error.is_some(),
             };
             if is_done {
                 return error;
@@ -135,7 +143,69 @@ impl Receive {
         }
     }
 
-    /// Takes the jobs of a partition, unless the request only waits. `latch` opens when the partition can offer more.
+    /// Takes the jobs of the partitions, unless the request only waits. `latch` opens when they can offer more.
+    async fn pass(&mut self, latch: &Arc<Latch>) -> Pass {
+        let mut pass = Pass::default();
+        let mut ready = Vec::new();
+        for tp in self.partitions.clone() {
+            match self.visit(tp, latch).await {
+                Ok(Supply::Nothing) => {}
+                Ok(Supply::Available(partition)) => {
+                    pass.has_available = true;
+                    ready.push(partition);
+                }
+                Ok(Supply::Pending) => pass.is_pending = true,
+                Err(code) => pass.error = pass.error.or(Some(code)),
+            }
+
+            // One confirmation serves as many partitions as the request can need.
+            let wanted = self.delivery.as_ref().map(JobDelivery::wanted_records);
+            if wanted.is_some_and(|wanted| ready.len() as i64 >= wanted) {
+                self.take(std::mem::take(&mut ready), latch, &mut pass).await;
+                // Each further confirmation could take its whole time limit, too.
+                if pass.is_unconfirmed
+                    || self.delivery.as_ref().is_some_and(JobDelivery::is_complete)
+                {
+                    break;
+                }
+            }
+        }
+        self.take(ready, latch, &mut pass).await;
+        pass
+    }
+
+    /// Takes jobs from those partitions whose replicas confirm this leader. A successor can have completed the others.
+    async fn take(&mut self, ready: Vec<ReadyPartition>, latch: &Arc<Latch>, pass: &mut Pass) {
+        let Some(delivery) = &mut self.delivery else { return };
+        let led = Vec::from_iter(ready.iter().map(|one| &*one.driver.partition));
+        let confirmed = self.ctx.broker.confirm_leaderships(&led, READ_CONFIRMATION_TIMEOUT).await;
+
+        for ReadyPartition { driver, next, readable } in ready {
+            if delivery.is_complete() {
+                break;
+            }
+            if !confirmed.contains(&driver.key.tp) {
+                pass.is_unconfirmed = true;
+                pass.error = pass.error.or(Some(ErrorCode::NotLeaderOrFollower));
+                continue;
+            }
+
+            let end = readable.end;
+            match (delivery.take(&driver, readable, latch).await, driver.readiness()) {
+                (Err(code), _) => pass.error = pass.error.or(Some(code)),
+                // The records are being downloaded.
+                (Ok(true), _) => pass.is_pending = true,
+                // The offsets had no records for the group, and later ones can.
+                (Ok(false), Readiness::At(now)) if now > next && now < end => {
+                    latch.count_down();
+                    pass.is_pending = true;
+                }
+                (Ok(false), _) => {}
+            }
+        }
+    }
+
+    /// Finds out what a partition has now. `latch` opens when it can offer more.
     async fn visit(&mut self, tp: TopicPartition, latch: &Arc<Latch>) -> Result<Supply, ErrorCode> {
         let broker = &*self.ctx.broker;
         let queues = &broker.features.queues;
@@ -167,20 +237,9 @@ impl Receive {
             isolation.notify_beyond(&driver.partition, next, latch);
             return Ok(Supply::Nothing);
         }
-        let Some(delivery) = &mut self.delivery else { return Ok(Supply::Available) };
 
         let start = driver.partition.log_start_with(offsets.start);
-        let is_downloading = delivery.take(&driver, start..end, latch).await?;
-        let supply = match driver.readiness() {
-            _ if is_downloading => Supply::Pending,
-            // The offsets had no records for the group, and later ones can.
-            Readiness::At(now) if now > next && now < end => {
-                latch.count_down();
-                Supply::Pending
-            }
-            _ => Supply::Nothing,
-        };
-        Ok(supply)
+        Ok(Supply::Available(ReadyPartition { driver, next, readable: start..end }))
     }
 
     fn respond(self, error: Option<ErrorCode>) -> ReceiveJobsResponse<'static> {

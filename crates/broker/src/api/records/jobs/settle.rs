@@ -4,8 +4,9 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use chronik_core::error::RequestError;
-use chronik_features::queues::ShareSettings;
+use chronik_core::partition::Partition;
 use chronik_features::queues::driver::PendingWrite;
+use chronik_features::queues::{RENEWAL_CONFIRMATION_TIMEOUT, ShareSettings};
 use chronik_protocol::messages::{
     SettleJobsRequest, SettleJobsResponse, SettledReceipt, SettledResult,
 };
@@ -22,6 +23,8 @@ struct Applied {
     results: Vec<Result<(), RequestError>>,
     /// The successful ones depend on it.
     write: Option<PendingWrite>,
+    /// The partition, if locks were renewed. They end with its leadership.
+    renewed: Option<Arc<Partition>>,
 }
 
 /// Handles SettleJobs.
@@ -30,6 +33,7 @@ pub(crate) async fn handle(
     request: SettleJobsRequest<'_>,
 ) -> Deferred<impl Future<Output = SettleJobsResponse<'static>> + Send + use<>> {
     let applied = apply_all(ctx, &request);
+    let broker = Arc::clone(&ctx.broker);
     Deferred::Response(async move {
         let mut response = SettleJobsResponse::default();
         let Some(applied) = applied else {
@@ -37,13 +41,19 @@ pub(crate) async fn handle(
             return response;
         };
 
-        for Applied { results, write } in applied {
-            let written = match write {
-                Some(write) => write.result().await,
-                None => Ok(()),
+        let renewed = Vec::from_iter(applied.iter().filter_map(|one| one.renewed.as_deref()));
+        let confirmed = broker.confirm_leaderships(&renewed, RENEWAL_CONFIRMATION_TIMEOUT).await;
+
+        for Applied { results, write, renewed } in applied {
+            let outcome = match (write, renewed) {
+                (Some(write), _) => write.result().await,
+                (None, Some(partition)) if !confirmed.contains(&partition.tp) => {
+                    Err(ErrorCode::NotLeaderOrFollower)
+                }
+                (None, _) => Ok(()),
             };
             for result in results {
-                let error = result.and(written.map_err(RequestError::from)).err();
+                let error = result.and(outcome.map_err(RequestError::from)).err();
                 let RequestError { code, message, .. } = error.unwrap_or(ErrorCode::None.into());
                 response
                     .results
@@ -67,6 +77,7 @@ fn apply_all(ctx: &RequestContext, request: &SettleJobsRequest<'_>) -> Option<Ve
         apply(ctx, &group, receipts, &settlement).unwrap_or_else(|error| Applied {
             results: vec![Err(error); receipts.len()],
             write: None,
+            renewed: None,
         })
     };
     Some(of_partitions.map(apply_some).collect())
@@ -117,13 +128,13 @@ fn apply(
 
     let queues = &ctx.broker.features.queues;
     let config = ShareSettings::of(queues, group).config;
-    let driver = queues.loaded(group, tp);
-    let settled = driver.and_then(|driver| driver.settle(queues, &config, &records, settlement));
-    let settled = settled.ok_or_else(|| {
-        stale("The partition has changed its leader, or the group has no locks in it.")
-    })?;
+    let no_locks =
+        || stale("The partition has changed its leader, or the group has no locks in it.");
+    let driver = queues.loaded(group, tp).ok_or_else(no_locks)?;
+    let settled = driver.settle(queues, &config, &records, settlement).ok_or_else(no_locks)?;
+    let renewed = (*settlement == Settlement::Renew).then(|| Arc::clone(&driver.partition));
 
     let explained = |error: AcknowledgeError| RequestError::with_message(error.code, error.message);
     let results = settled.results.into_iter().map(|result| result.map_err(explained)).collect();
-    Ok(Applied { results, write: settled.write })
+    Ok(Applied { results, write: settled.write, renewed })
 }
