@@ -42,6 +42,8 @@ pub struct Demand {
     pub max_records: i32,
     /// The first record can be larger, unless it follows others.
     pub max_bytes: usize,
+    /// The limit of such a larger record. Brokers before 0.15.0 ignore it.
+    pub first_max_bytes: usize,
     /// Whether the worker gets these records together with those of another leader.
     pub follows_other_records: bool,
     /// Limit of the wait for records, or with `max_records` for the state of the partitions.
@@ -85,6 +87,8 @@ pub struct Received {
     pub is_complete: bool,
     /// Whether the leader has withheld jobs because of a quota.
     pub is_over_quota: bool,
+    /// The [`Demand::first_max_bytes`] that the next job needs, if the leader has locked none for that reason.
+    pub next_job_bytes: Option<usize>,
     /// The failure of a partition. GROUP_ID_NOT_FOUND means that it needs [`Client::open_queue`].
     pub error: Option<Error>,
 }
@@ -198,6 +202,7 @@ impl Client {
             max_bytes: i32::try_from(demand.max_bytes).unwrap_or(i32::MAX),
             max_wait_ms: millis(demand.wait),
             follows_other_records: demand.follows_other_records,
+            first_max_bytes: i32::try_from(demand.first_max_bytes).unwrap_or(i32::MAX),
         };
         let leader = self.broker(led.leader).await?;
         let reply = leader.call_up_to(i16::MAX, &request, demand.wait).await?;
@@ -210,6 +215,9 @@ impl Client {
             lock_duration: Duration::from_millis(response.lock_duration_ms.unsigned_abs().into()),
             is_complete: response.is_complete,
             is_over_quota: response.is_over_quota,
+            next_job_bytes: usize::try_from(response.next_job_bytes)
+                .ok()
+                .filter(|bytes| *bytes > 0),
             error: rejection.map(|rejection| rejection.about(led.about(group))),
         })
     }

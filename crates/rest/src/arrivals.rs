@@ -136,10 +136,12 @@ impl Watched {
         self.in_order(&ends.collect())
     }
 
-    /// The same ends if no record has arrived in time. With a limit of one byte, the response has only one batch.
+    /// The same ends if no record has arrived in time. With a limit of one byte, the response has only one batch,
+    /// which is not decompressed.
     async fn later_ends(&self, client: &Client, ends: &[i64]) -> Option<Ends> {
         let offsets = self.names().cloned().zip(ends.iter().copied()).collect();
-        let fetched = client.fetch(self.leader, self.plan(offsets, 1, POLL_WAIT)).await.ok()?;
+        let plan = FetchPlan { extracted_bytes: 0, ..self.plan(offsets, 1, POLL_WAIT) };
+        let fetched = client.fetch(self.leader, plan).await.ok()?;
         let ends = fetched.into_iter().filter_map(|one| match one.found {
             Found::Records { end_offset, .. } => Some((one.partition, end_offset)),
             Found::Reset { .. } | Found::Failed(_) => None,

@@ -1,6 +1,6 @@
 //! The bodies of requests, with limits of size and time, and those of responses.
 
-use std::{fmt, future::poll_fn, pin::Pin, sync::Arc, time::Duration};
+use std::{fmt, future::poll_fn, io, pin::Pin, sync::Arc, time::Duration};
 
 use axum::{
     body::{Body, BodyDataStream, HttpBody},
@@ -174,6 +174,33 @@ impl<'de, T: Deserialize<'de>> Visitor<'de> for Bounded<T> {
 /// The text of a response. The types of this crate have a form in JSON.
 pub(crate) fn to_json(value: &impl Serialize) -> Vec<u8> {
     serde_json::to_vec(value).unwrap_or_default()
+}
+
+/// The length of the JSON of a value, for which memory can then be reserved.
+pub(crate) fn json_length(value: &impl Serialize) -> usize {
+    let mut counter = ByteCounter(0);
+    serde_json::to_writer(&mut counter, value).map_or(0, |()| counter.0)
+}
+
+/// Appends JSON of this [`json_length`], with room for two bytes after it. A buffer that grew with the text would double,
+/// and copy a large record, for the last bytes.
+pub(crate) fn append_json(text: &mut Vec<u8>, value: &impl Serialize, length: usize) {
+    text.reserve(length + 2);
+    // As for `to_json`, the types of this crate cannot fail.
+    let _ = serde_json::to_writer(text, value);
+}
+
+struct ByteCounter(usize);
+
+impl io::Write for ByteCounter {
+    fn write(&mut self, bytes: &[u8]) -> io::Result<usize> {
+        self.0 += bytes.len();
+        Ok(bytes.len())
+    }
+
+    fn flush(&mut self) -> io::Result<()> {
+        Ok(())
+    }
 }
 
 /// A response of version 2 without records.

@@ -117,11 +117,25 @@ pub(crate) async fn open(
     ([(CONTENT_TYPE, MEDIA_TYPE), (CACHE_CONTROL, "no-store"), unbuffered], body).into_response()
 }
 
-/// JSON of this crate has no line break, so users' data cannot begin another field.
 fn event(name: &str, id: Option<&Positions>, data: &impl Serialize) -> Vec<u8> {
+    let mut text = Vec::new();
+    append_event(&mut text, name, id, data, body::json_length(data));
+    text
+}
+
+/// JSON of this crate has no line break, so users' data cannot begin another field.
+fn append_event(
+    text: &mut Vec<u8>,
+    name: &str,
+    id: Option<&Positions>,
+    data: &impl Serialize,
+    data_length: usize,
+) {
     let name = if name.is_empty() { String::new() } else { format!("event: {name}\n") };
     let id = id.map(|positions| format!("id: {positions}\n")).unwrap_or_default();
-    [format!("{name}{id}data: ").into_bytes(), body::to_json(data), b"\n\n".into()].concat()
+    text.extend(format!("{name}{id}data: ").as_bytes());
+    body::append_json(text, data, data_length);
+    text.extend(b"\n\n");
 }
 
 struct Stream {
@@ -294,13 +308,13 @@ impl Stream {
                 }
                 Err(error) => return Err(error),
             };
-            self.positions.set(consumed.partition.partition, consumed.offset + 1);
-            let text = event(name, Some(&self.positions), &shown);
-
+            let length = body::json_length(&shown);
             if let Some(reservation) = &mut self.reservation {
-                reservation.grow_for_text(&consumed, text.len())?;
+                reservation.grow_for_text(&consumed, length)?;
             }
-            self.output.extend(text);
+
+            self.positions.set(consumed.partition.partition, consumed.offset + 1);
+            append_event(&mut self.output, name, Some(&self.positions), &shown, length);
             self.proxy.metrics.records_read.inc();
         }
         Ok(())

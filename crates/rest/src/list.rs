@@ -85,14 +85,15 @@ impl List {
     }
 
     async fn push(&mut self, consumed: &ConsumedRecord) -> Result<bool> {
-        let text = body::to_json(&self.view.show(consumed).await?);
-        if !self.is_empty() && self.text.len() + text.len() + b",]".len() > self.bytes_max {
+        let shown = self.view.show(consumed).await?;
+        let length = body::json_length(&shown);
+        if !self.is_empty() && self.text.len() + length + b",]".len() > self.bytes_max {
             return Ok(false);
         }
-        self.reservation.grow_for_text(consumed, text.len())?;
+        self.reservation.grow_for_text(consumed, length)?;
 
         self.text.extend((!self.is_empty()).then_some(b','));
-        self.text.extend(text);
+        body::append_json(&mut self.text, &shown, length);
         self.records += 1;
         let contents = [&consumed.record.key, &consumed.record.value].into_iter().flatten();
         self.payload_bytes += contents.map(bytes::Bytes::len).sum::<usize>();

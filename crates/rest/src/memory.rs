@@ -111,6 +111,11 @@ impl Reservation {
         Ok(())
     }
 
+    /// As [`Self::grow`], up to a total.
+    pub fn grow_to(&mut self, total: usize) -> Result<()> {
+        self.grow(total.saturating_sub(self.bytes))
+    }
+
     /// For the JSON of a record whose copies are reserved. With the names of its schema, it can be far larger than those.
     pub fn grow_for_text(&mut self, consumed: &ConsumedRecord, text_bytes: usize) -> Result<()> {
         self.grow(text_bytes.saturating_sub(consumed.memory_bytes() * body::COPIES))

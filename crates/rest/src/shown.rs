@@ -7,7 +7,7 @@ use chronik_client::ConsumedRecord;
 use chronik_registry_client::{Decoder, Part};
 use chronik_schema::{Notation, json};
 use serde::Serialize;
-use serde_json::value::{RawValue, to_raw_value};
+use serde_json::value::RawValue;
 use utoipa::ToSchema;
 
 use crate::{
@@ -156,6 +156,11 @@ fn undecodable(consumed: &ConsumedRecord, cause: impl std::fmt::Display) -> ApiE
     ApiError::new(code::UNDECODABLE, text)
 }
 
+/// Base64 needs no escapes, so a large value is not copied for its quotes.
 fn base64(bytes: &[u8]) -> Option<Text> {
-    to_raw_value(&STANDARD.encode(bytes)).ok()
+    let mut text = String::with_capacity(base64::encoded_len(bytes.len(), true)? + 2);
+    text.push('"');
+    STANDARD.encode_string(bytes, &mut text);
+    text.push('"');
+    RawValue::from_string(text).ok()
 }

@@ -24,7 +24,7 @@ use tokio::sync::{Notify, oneshot};
 use crate::queues::Queues;
 use crate::queues::acquire::ReadBatches;
 use crate::queues::dead_letters::LetterFailure;
-use crate::queues::jobs::decoding::DecodedRecords;
+use crate::queues::jobs::decoding::{DecodedRecords, LargeJobs};
 use crate::queues::report::SharePartitionReport;
 
 /// The time for which batches that were read wait for other fetches. They use the memory budget of all consumers.
@@ -43,6 +43,7 @@ pub struct ShareDriver {
     pub(super) batches: tokio::sync::Mutex<ReadBatches>,
     /// The next jobs of a large batch. They are dropped together with [`Self::batches`].
     pub(super) decoded: Mutex<Option<Arc<DecodedRecords>>>,
+    pub(super) large_jobs: Mutex<LargeJobs>,
     pub(super) write_due: Notify,
     pub timer_changed: Notify,
     pub(super) dead_letters_due: Notify,
@@ -184,6 +185,7 @@ impl ShareDriver {
             default_reset,
             batches: tokio::sync::Mutex::default(),
             decoded: Mutex::default(),
+            large_jobs: Mutex::default(),
             write_due: Notify::new(),
             timer_changed: Notify::new(),
             dead_letters_due: Notify::new(),

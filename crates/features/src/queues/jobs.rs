@@ -1,6 +1,8 @@
 //! Jobs: records that are locked for the holder of a receipt, and sent without the rest of their batches.
 //!
-//! **Invariant:** the records of a [`JobDelivery`] that is dropped become available again, without an attempt.
+//! **Invariants**
+//! - The records of a [`JobDelivery`] that is dropped become available again, without an attempt.
+//! - A large record is neither copied nor left locked for a request that has no memory for it. That request learns its size.
 
 pub(super) mod decoding;
 pub mod depth;
@@ -14,9 +16,9 @@ use chronik_core::partition::latch::Latch;
 use chronik_share::{AcquireLimits, AcquiredRange, ReceiptHolder, Settlement};
 use chronik_types::{ErrorCode, Offset};
 
-use self::decoding::Decoder;
+use self::decoding::{Decoded, Decoder};
 use crate::queues::acquire::FetchBudget;
-use crate::queues::driver::ShareDriver;
+use crate::queues::driver::{Readiness, ShareDriver};
 use crate::queues::{Queues, ShareSettings};
 
 /// Limit of the stored batches from which one partition contributes jobs.
@@ -29,6 +31,15 @@ pub struct JobLimits {
     pub bytes: usize,
     /// The worker gets no other records so far, so the next one can exceed `bytes` or have its last attempt.
     pub is_first: bool,
+    /// The limit of such a first record.
+    pub first_bytes: usize,
+}
+
+impl JobLimits {
+    /// The limit of the next record.
+    fn next_bytes(&self) -> usize {
+        if self.is_first { self.first_bytes.max(self.bytes) } else { self.bytes }
+    }
 }
 
 /// A locked record.
@@ -47,6 +58,7 @@ pub struct JobDelivery {
     limits: JobLimits,
     jobs: Vec<Job>,
     locked: Vec<(Arc<ShareDriver>, Vec<AcquiredRange>)>,
+    withheld_bytes: Option<usize>,
 }
 
 impl JobDelivery {
@@ -57,11 +69,24 @@ impl JobDelivery {
         limits: JobLimits,
     ) -> Self {
         let queues = Arc::clone(queues);
-        Self { queues, settings, holder, limits, jobs: Vec::new(), locked: Vec::new() }
+        Self {
+            queues,
+            settings,
+            holder,
+            limits,
+            jobs: Vec::new(),
+            locked: Vec::new(),
+            withheld_bytes: None,
+        }
     }
 
     pub fn jobs(&self) -> &[Job] {
         &self.jobs
+    }
+
+    /// The size of the first record, if that exceeds its limit. There are no jobs then.
+    pub fn withheld_bytes(&self) -> Option<usize> {
+        self.withheld_bytes
     }
 
     /// The number of records that it can still take.
@@ -85,6 +110,14 @@ impl JobDelivery {
         readable: Range<Offset>,
         latch: &Arc<Latch>,
     ) -> Result<bool, ErrorCode> {
+        if let Readiness::At(next) = driver.readiness()
+            && let Some(bytes) = driver.large_jobs.lock().bytes_at(next)
+            && bytes > self.limits.next_bytes()
+        {
+            self.end_before(bytes);
+            return Ok(false);
+        }
+
         let JobLimits { records, is_first, .. } = self.limits;
         let limits = AcquireLimits { max_records: records, is_exact: true, batch_size: records };
         let mut budget = FetchBudget { limits, max_bytes: BATCH_BYTES_MAX, is_empty: is_first };
@@ -105,19 +138,19 @@ impl JobDelivery {
         let mut empty_offsets = Vec::new();
         let mut unsent = Vec::new();
         for (offset, delivery_count) in each_offset(&acquired.ranges) {
-            if !unsent.is_empty() {
+            if self.is_complete() || result.is_err() {
                 unsent.push(offset);
                 continue;
             }
-            match decoder.record_at(offset).await {
-                Ok(Some(batch)) if self.limits.is_first || batch.len() <= self.limits.bytes => {
+            match decoder.record_at(offset, self.limits.next_bytes()).await {
+                Ok(Decoded::Job(batch)) => {
                     self.add(Job { driver: Arc::clone(driver), delivery_count, batch });
                 }
-                Ok(Some(_)) => {
-                    self.limits.records = 0;
+                Ok(Decoded::TooLarge(bytes)) => {
+                    self.end_before(bytes);
                     unsent.push(offset);
                 }
-                Ok(None) => empty_offsets.push(offset),
+                Ok(Decoded::Removed) => empty_offsets.push(offset),
                 Err(code) => {
                     result = Err(code);
                     unsent.push(offset);
@@ -140,6 +173,17 @@ impl JobDelivery {
         self.limits.bytes = self.limits.bytes.saturating_sub(job.batch.len());
         self.limits.is_first = false;
         self.jobs.push(job);
+
+        // Decoding the next record would only show that it does not fit.
+        if self.limits.bytes == 0 {
+            self.limits.records = 0;
+        }
+    }
+
+    /// Ends before a record of this size. If other partitions filled the response, a large job could wait forever.
+    fn end_before(&mut self, bytes: usize) {
+        self.limits.records = 0;
+        self.withheld_bytes = self.limits.is_first.then_some(bytes);
     }
 
     /// No request waits for the write. After its failure, the locks expire and the offsets come again.

@@ -102,8 +102,13 @@ impl GroupConnections {
 }
 
 async fn poll(client: Client, group: Arc<str>, led: LedPartitions) {
-    let demand =
-        Demand { max_records: 0, max_bytes: 0, follows_other_records: false, wait: POLL_WAIT };
+    let demand = Demand {
+        max_records: 0,
+        max_bytes: 0,
+        first_max_bytes: 0,
+        follows_other_records: false,
+        wait: POLL_WAIT,
+    };
     let polled = client.receive_jobs(&group, &led, demand).await;
     if !polled.is_ok_and(|received| received.error.is_none()) {
         sleep(FAILURE_PAUSE).await;

@@ -1,6 +1,8 @@
 //! Locked jobs on their way from a leader to a worker.
 //!
-//! **Invariant:** a job that is not completely written to its worker returns to its leader, without using up an attempt.
+//! **Invariants**
+//! - A job that is not completely written to its worker returns to its leader, without using up an attempt.
+//! - A job above the usual size of a response has its memory before it is locked. Smaller ones get theirs when they arrive.
 
 use std::{collections::BTreeSet, time::Duration};
 
@@ -21,8 +23,12 @@ use super::{receipt::Receipt, settle::Worker};
 use crate::{
     body, delivery,
     error::{ApiError, Result, code},
+    memory::Reservation,
     shown::{ShownRecord, View},
 };
+
+/// A large job, its value in JSON and the response are in memory at the same time, and Base64 is a third longer.
+const LARGE_JOB_COPIES: usize = 4;
 
 pub(super) struct LockedJob {
     pub consumed: ConsumedRecord,
@@ -42,6 +48,8 @@ pub(super) struct Taken {
     /// The reason why the leader has perhaps not returned all that it has.
     pub failure: Option<ApiError>,
     pub unsent: Option<Unsent>,
+    /// For the jobs and their JSON.
+    pub reservation: Option<Reservation>,
 }
 
 /// Gives its jobs back when it is dropped.
@@ -69,6 +77,23 @@ pub(super) struct Job<'r> {
     /// 40801 if the value does not have the format. Otherwise its schema was not readable.
     #[serde(skip_serializing_if = "Option::is_none")]
     error_code: Option<u32>,
+}
+
+impl Taken {
+    /// Keeps the first jobs that get memory. The guard gives the others back.
+    pub fn reserved(mut self, mut reservation: Reservation) -> Self {
+        let mut bytes = 0;
+        for (index, job) in self.jobs.iter().enumerate() {
+            bytes += job.consumed.memory_bytes() * body::COPIES;
+            if let Err(error) = reservation.grow_to(bytes) {
+                self.jobs.truncate(index);
+                self.is_complete = true;
+                self.failure = Some(error);
+                break;
+            }
+        }
+        Self { reservation: Some(reservation), ..self }
+    }
 }
 
 impl Unsent {
@@ -101,10 +126,23 @@ impl Drop for Unsent {
 }
 
 /// Locks the jobs that one leader has now. It must not be cancelled, because nothing would give them back.
-pub(super) async fn take(worker: &Worker, led: &LedPartitions, demand: Demand) -> Result<Taken> {
+pub(super) async fn take(
+    worker: &Worker,
+    led: &LedPartitions,
+    mut demand: Demand,
+    reservation: &mut Reservation,
+) -> Result<Taken> {
     let connections = worker.session.queues.of_group(&worker.session.client, &worker.group);
-    let received = connections.receiving.receive_jobs(&worker.group, led, demand).await;
-    let received = received.map_err(of_leader)?;
+    let received = loop {
+        let received = connections.receiving.receive_jobs(&worker.group, led, demand).await;
+        let received = received.map_err(of_leader)?;
+
+        // Another worker can take that job meanwhile, and the next one can be larger still.
+        let withheld = received.next_job_bytes.filter(|bytes| *bytes > demand.first_max_bytes);
+        let Some(bytes) = withheld else { break received };
+        reservation.grow_to(bytes * LARGE_JOB_COPIES)?;
+        demand.first_max_bytes = bytes;
+    };
 
     let over_quota = received.is_over_quota.then(|| {
         ApiError::new(code::BUSY, "This user has exceeded its quota consumer_byte_rate; try again.")
@@ -121,7 +159,7 @@ pub(super) async fn take(worker: &Worker, led: &LedPartitions, demand: Demand) -
         needs_opening: received.error.as_ref().and_then(Error::code)
             == Some(ErrorCode::GroupIdNotFound),
         failure: over_quota.or(received.error.map(of_leader)),
-        unsent: None,
+        ..Taken::default()
     })
 }
 
@@ -136,33 +174,43 @@ pub(super) fn of_leader(error: Error) -> ApiError {
 }
 
 /// The response has the first jobs that fit its limit and the memory, and at least one.
-pub(super) async fn respond(worker: &Worker, view: &View, taken: Vec<Taken>) -> Result<Response> {
+pub(super) async fn respond(
+    worker: &Worker,
+    view: &View,
+    mut taken: Vec<Taken>,
+) -> Result<Response> {
     let proxy = &worker.proxy;
     let mut reservation = proxy.memory.reservation();
+    for of_leader in taken.iter_mut().filter_map(|one| one.reservation.take()) {
+        reservation.absorb(of_leader);
+    }
+
     let mut text = vec![b'['];
     let mut sent = BTreeSet::new();
 
     'leaders: for one in &taken {
         for locked in &one.jobs {
-            let job = body::to_json(&Job::new(view, locked, one.lock_duration).await);
-            if !sent.is_empty() && text.len() + job.len() + b",]".len() > body::BYTES_MAX {
+            let job = Job::new(view, locked, one.lock_duration).await;
+            let length = body::json_length(&job);
+            if !sent.is_empty() && text.len() + length + b",]".len() > body::BYTES_MAX {
                 break 'leaders;
             }
-            match reservation.grow(locked.consumed.memory_bytes() + job.len()) {
+            match reservation.grow_for_text(&locked.consumed, length) {
                 Ok(()) => {}
                 Err(error) if sent.is_empty() => return Err(error),
                 Err(_) => break 'leaders,
             }
             text.extend((!sent.is_empty()).then_some(b','));
-            text.extend(job);
+            body::append_json(&mut text, &job, length);
             sent.insert(locked.receipt);
         }
     }
     text.push(b']');
     proxy.metrics.records_read.inc_by(sent.len() as u64);
 
-    let response = ([(CONTENT_TYPE, view.format.media_type())], reservation.attach(text));
+    // The records end here, before their memory is free for others.
     let guards = Vec::from_iter(taken.into_iter().filter_map(|one| one.unsent));
+    let response = ([(CONTENT_TYPE, view.format.media_type())], reservation.attach(text));
     Ok(delivery::then(response.into_response(), async move {
         for mut unsent in guards {
             unsent.receipts.retain(|receipt| !sent.contains(receipt));

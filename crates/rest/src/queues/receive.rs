@@ -139,6 +139,7 @@ impl Receiver {
         let demand = Demand {
             max_records,
             max_bytes: RESPONSE_BYTES,
+            first_max_bytes: RESPONSE_BYTES,
             follows_other_records: false,
             wait: LOAD_WAIT,
         };
@@ -281,13 +282,14 @@ async fn ask(
     serves_jobs: bool,
 ) -> (i32, Taken) {
     let unsent = Unsent::new(worker.clone());
+    let mut reservation = worker.proxy.memory.reservation();
     let result = if serves_jobs {
-        jobs::take(&worker, &led, demand).await
+        jobs::take(&worker, &led, demand, &mut reservation).await
     } else {
         before_upgrade::take(&worker, &led, demand.max_records).await
     };
     let taken = result.unwrap_or_else(|error| Taken { failure: Some(error), ..Taken::default() });
-    (led.leader, unsent.guard(taken))
+    (led.leader, unsent.guard(taken).reserved(reservation))
 }
 
 /// Completes when the next round is due, with a turn if a leader has woken the request.

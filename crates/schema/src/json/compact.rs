@@ -13,7 +13,11 @@ pub fn compact(bytes: &[u8]) -> Option<String> {
     }
     let kept =
         mark_strings(bytes).filter(|(byte, is_string)| *is_string || !byte.is_ascii_whitespace());
-    String::from_utf8(kept.map(|(byte, _)| byte).collect()).ok()
+
+    // A growing buffer would need up to three times the size of a large record.
+    let mut text = Vec::with_capacity(bytes.len());
+    text.extend(kept.map(|(byte, _)| byte));
+    String::from_utf8(text).ok()
 }
 
 /// Whether the bytes are standard JSON within the limits of depth and digits. jaq also accepts comments, which would

@@ -1,10 +1,14 @@
 //! The states in which the proxy refuses valid requests.
 
-use std::io::Write as _;
+use std::{io::Write as _, thread};
 
 use serde_json::json;
 
-use super::{Http, JSON, start};
+use super::{
+    Http, JSON,
+    queues::{depth, receive, settle},
+    start,
+};
 use crate::{program::Cluster, upgrade::lower_the_level, wait::wait_for};
 
 const RECORD: &str = r#"{"records": [{"value": 1}]}"#;
@@ -32,6 +36,55 @@ fn a_vanished_writer_returns_its_memory_and_never_excludes_small_requests() {
 
     drop(slow);
     wait_for("the memory is free", status_of_large, |status| *status == 200);
+}
+
+#[test]
+fn a_large_job_is_locked_only_for_a_worker_that_has_its_memory() {
+    const JOB_BYTES: usize = 1_200_000;
+    let admin = Http::new();
+    let admin_listener = format!("admin.listener=127.0.0.1:{}", admin.port);
+    let (shell, http) = start("large-jobs", &[&admin_listener, "memory.http.bytes=8388608"]);
+    let metric = |name: &str| {
+        let metrics = admin.send("GET /metrics", "").text();
+        let value = metrics.lines().find_map(|line| line.strip_prefix(name));
+        value.unwrap().trim().parse::<usize>().unwrap()
+    };
+
+    // Only their compression makes the large jobs fit a batch.
+    let line = format!("\"{}\"\n", "x".repeat(JOB_BYTES));
+    std::fs::write(shell.directory.0.join("jobs"), format!("1\n{}", line.repeat(3))).unwrap();
+    shell.run("chronik produce t -z zstd < jobs");
+
+    let mut slow = http.connect();
+    let head = format!("POST /topics/t HTTP/1.0\r\n{JSON}Content-Length: 8000000\r\n\r\n");
+    slow.write_all((head + &" ".repeat(2_500_000)).as_bytes()).unwrap();
+    let reserved = || metric("chronik_http_proxy_memory_used_bytes ");
+    wait_for("the memory is used up", reserved, |bytes| *bytes > 7_400_000);
+
+    // The small job needs no reservation.
+    let small = receive(&http, "max_records=10&timeout=30000");
+    settle(&http, "accept", &[&small[0]], 204);
+    let status = || http.send("POST /queues/q/topics/t/receive?timeout=0", "").status;
+    thread::scope(|scope| {
+        for _ in 0..4 {
+            scope.spawn(|| wait_for("a refusal", status, |status| *status == 429));
+        }
+    });
+    assert_eq!(metric("chronik_share_acquired_records_total "), 1);
+    assert_eq!(depth(&http), [3, 0, 0]);
+
+    // The memory suffices for one job at a time, and the other workers wait for it.
+    drop(slow);
+    thread::scope(|scope| {
+        for _ in 0..3 {
+            scope.spawn(|| {
+                let job = &receive(&http, "timeout=30000")[0];
+                assert_eq!(job["value"].as_str().map(str::len), Some(JOB_BYTES));
+                assert_eq!(job["delivery_count"], 1);
+            });
+        }
+    });
+    assert_eq!(metric("chronik_share_acquired_records_total "), 4);
 }
 
 #[test]

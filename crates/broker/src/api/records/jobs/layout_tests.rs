@@ -24,8 +24,11 @@ fn the_requests_keep_their_layout() {
         max_bytes: 4,
         max_wait_ms: 5,
         follows_other_records: true,
+        first_max_bytes: -1,
     };
     check("ReceiveJobs request", &receive);
+    let limited = ReceiveJobsRequest { first_max_bytes: 6, ..receive };
+    check("ReceiveJobs request with a limit of the first job", &limited);
 
     let delivery_id = Uuid([5; 16]);
     let settle = SettleJobsRequest {
@@ -56,8 +59,11 @@ fn the_responses_keep_their_layout() {
         lock_duration_ms: 3,
         delivery_id: Uuid([4; 16]),
         jobs: vec![ReceivedJob { partition: 5, delivery_count: 6, batch }],
+        next_job_bytes: 0,
     };
     check("ReceiveJobs response", &receive);
+    let withheld = ReceiveJobsResponse { jobs: Vec::new(), next_job_bytes: 7, ..receive };
+    check("ReceiveJobs response with the size of the next job", &withheld);
 
     let results = vec![SettledResult { error_code: 3, error_message: Some("why".into()) }];
     let settle = SettleJobsResponse { throttle_time_ms: 1, error_code: 2, results };

@@ -101,6 +101,7 @@ impl Receive {
             records: request.max_records.min(RECORDS_MAX).into(),
             bytes: max_bytes.min(broker.options.fetch_max_bytes).min(ctx.fetch_bytes_max()),
             is_first: !request.follows_other_records,
+            first_bytes: usize::try_from(request.first_max_bytes).unwrap_or(usize::MAX),
         };
         let queues = &broker.features.queues;
         let settings = ShareSettings::of(queues, &request.group_id);
@@ -128,7 +129,9 @@ impl Receive {
             let latch = Arc::new(Latch::new(1));
             let Pass { has_available, is_pending, error, .. } = self.pass(&latch).await;
             let is_done = match &self.delivery {
-                Some(delivery) => !delivery.jobs().is_empty() || !is_pending,
+                Some(delivery) => {
+                    delivery.is_complete() || !delivery.jobs().is_empty() || !is_pending
+                }
                 None => has_available || error.is_some(),
             };
             if is_done {
@@ -251,6 +254,10 @@ impl Receive {
             ..Default::default()
         };
         let Some(delivery) = delivery else { return response };
+        if let Some(bytes) = delivery.withheld_bytes() {
+            let next_job_bytes = i32::try_from(bytes).unwrap_or(i32::MAX);
+            return ReceiveJobsResponse { next_job_bytes, ..response };
+        }
 
         // A record above the burst of the quota counts as that burst, because it could never pass otherwise. The connection is
         // not throttled, since the proxy shares it between workers.
