@@ -5,7 +5,8 @@
 //!   arrive meanwhile form the next batch.
 //! - With acks=all, a batch that is sent again has the same sequence number, so that the leader detects
 //!   duplicates.
-//! - After a failed batch that may have been appended, the partition accepts no further records.
+//! - After a failed batch that may have been appended, the further records of its partition fail at once, with the
+//!   same error. To continue, the caller creates a new producer.
 
 use std::{
     collections::{BTreeMap, BTreeSet, VecDeque},
@@ -199,14 +200,19 @@ impl<T> Producer<T> {
         let now = self.client.env().clock.monotonic();
         while let Some(partition) = self.sendable.pop_first() {
             let Some(queue) = self.queues.get_mut(&partition) else { continue };
+            if let Some(rejection) = queue.broken.clone() {
+                // These batches are never sent, so a retry cannot help, even if the code is retriable.
+                for batch in std::mem::take(&mut queue.waiting) {
+                    self.acknowledge(partition.clone(), batch, Err(rejection.clone()));
+                }
+                continue;
+            }
+
             let Some(mut batch) = queue.waiting.pop_front() else { continue };
             batch.deadline.get_or_insert(now.after(self.options.delivery_timeout));
-            let built = match &queue.broken {
-                Some(rejection) => Err(rejection.clone()),
-                None => batch.build(self.identity, queue.next_sequence).map_err(|error| {
-                    Rejection { code: ErrorCode::InvalidRecord, message: Some(error.to_string()) }
-                }),
-            };
+            let built = batch.build(self.identity, queue.next_sequence).map_err(|error| {
+                Rejection { code: ErrorCode::InvalidRecord, message: Some(error.to_string()) }
+            });
             queue.in_flight = Some(batch);
             match built {
                 Ok(bytes) => {
@@ -265,8 +271,17 @@ impl<T> Producer<T> {
             Err(_) if is_too_large && !self.options.stops_at_large_record => {}
             Err(rejection) => queue.broken = Some(rejection.clone()),
         }
+        self.acknowledge(partition.clone(), batch, result);
+    }
+
+    /// Releases a batch, and keeps its final result for [`Producer::next`].
+    fn acknowledge(
+        &mut self,
+        partition: PartitionName,
+        batch: Batch<T>,
+        result: Result<Appended, Rejection>,
+    ) {
         self.buffered_bytes = self.buffered_bytes.saturating_sub(batch.bytes);
-        let partition = partition.clone();
         self.acknowledged.push_back(Acknowledgement { partition, tags: batch.tags, result });
     }
 }

@@ -256,6 +256,35 @@ fn a_share_consumer_follows_leaders_and_receives_no_confirmed_record_again() {
 }
 
 #[test]
+fn after_the_delivery_timeout_later_records_of_the_partition_fail_without_retries() {
+    multi_threaded(async {
+        let cluster = Cluster::start(1, &[]).await;
+        let client = connect(&cluster).await;
+        let connection = ConnectionOptions::new("test", Duration::from_secs(4));
+        let options = Options { bootstrap: vec![client.contact()], connection };
+        let delivery_timeout = Duration::from_millis(500);
+        let producer_options =
+            ProducerOptions { acks: Acks::Leader, delivery_timeout, ..Default::default() };
+        let client = Client::connect(client.env(), options).await.unwrap();
+        let mut producer = Producer::new(&client, producer_options).await.unwrap();
+        cluster.stop().await;
+
+        let partition = PartitionName::new("t", 0);
+        producer.append(&partition, &record(0, 0), 0).unwrap();
+        let first = producer.next().await.unwrap().result.unwrap_err();
+        assert!(first.code.is_retriable(), "{first:?}");
+
+        producer.on_retry(|_, rejection| {
+            panic!("a batch that is never sent is retried: {rejection:?}")
+        });
+        producer.append(&partition, &record(0, 1), 1).unwrap();
+        let second = producer.next().await.unwrap();
+        assert_eq!((second.tags, second.result.unwrap_err().code), (vec![1], first.code));
+        assert!(producer.next().await.is_none());
+    });
+}
+
+#[test]
 fn a_reader_continues_after_deleted_records() {
     multi_threaded(async {
         let cluster = Cluster::start(1, &[]).await;

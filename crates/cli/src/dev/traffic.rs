@@ -9,7 +9,7 @@ use chronik_registry_client::Registry;
 use chronik_schema::{Format, framing::SchemaId};
 use chronik_types::ErrorCode;
 use serde_json::json;
-use tokio::{process::Command, task::JoinSet};
+use tokio::{process::Command, task::JoinSet, time::MissedTickBehavior};
 
 use super::cleanup::Cleanup;
 use crate::{
@@ -21,7 +21,7 @@ use crate::{
 /// The topics that the traffic creates.
 pub(super) const TOPICS: [&str; 2] = [ORDERS.topic, SHIPMENTS.topic];
 
-/// The time until a consumer that has ended starts again.
+/// The time until a consumer that has ended, or a producer that has failed, starts again.
 const RESTART_PAUSE: Duration = Duration::from_secs(1);
 const CUSTOMERS: [&str; 8] = ["ann", "ben", "eva", "ida", "leo", "mia", "noa", "tom"];
 
@@ -89,6 +89,16 @@ async fn keep_running(mut consumer: Command) {
     }
 }
 
+/// Replaces a producer that has failed, and so refuses a partition. Waits for the end of the outage.
+async fn next_producer(client: &Client) -> Producer<()> {
+    loop {
+        tokio::time::sleep(RESTART_PAUSE).await;
+        if let Ok(producer) = Producer::new(client, ProducerOptions::default()).await {
+            return producer;
+        }
+    }
+}
+
 /// Registers the schema of shipments. Returns the bytes with its ID, which begin each value.
 async fn register_shipment(registry: &Registry) -> Result<Vec<u8>> {
     let schema = json!({
@@ -148,6 +158,8 @@ impl Flow {
         let env = client.env();
         let mut partitioner = Partitioner::new(self.partitions.into(), 0);
         let mut ticks = tokio::time::interval(self.interval);
+        // An outage must not end with a burst of all records that it has prevented.
+        ticks.set_missed_tick_behavior(MissedTickBehavior::Skip);
         for id in 1..=i64::MAX {
             ticks.tick().await;
 
@@ -164,7 +176,9 @@ impl Flow {
             let partition = partitioner.choose(record.key.as_ref(), None);
             let _ = producer.append(&PartitionName::new(self.topic, partition), &record, ());
             // A failed record is missing in the demonstration, which continues.
-            let _ = producer.next().await;
+            if producer.next().await.is_some_and(|acknowledged| acknowledged.result.is_err()) {
+                producer = next_producer(&client).await;
+            }
         }
     }
 }
