@@ -11,3 +11,6 @@ pub(crate) mod preferred_read_replica;
 pub(crate) mod produce;
 pub(crate) mod share_acknowledge;
 pub(crate) mod share_fetch;
+
+/// The replica ID of tools that ask a follower about its own log.
+const DEBUGGING_REPLICA: i32 = -2;

@@ -33,7 +33,7 @@ use futures_util::future::join_all;
 use response::{response, throttled, unknown_isolation};
 
 use crate::api::records::leader_check::LeaderCheck;
-use crate::api::records::preferred_read_replica;
+use crate::api::records::{DEBUGGING_REPLICA, preferred_read_replica};
 use crate::fetch_sessions::{FetchPartition, SessionRequest, TopicKey};
 use crate::request::context::RequestContext;
 use crate::request::handler::Deferred;
@@ -173,7 +173,7 @@ fn params(ctx: &RequestContext, request: &FetchRequest<'_>) -> Option<FetchParam
         max_bytes,
         isolation,
         claims_replica: replica >= 0,
-        leader_only: version < FROM_REPLICAS,
+        leader_only: version < FROM_REPLICAS && replica != DEBUGGING_REPLICA,
         is_mirror: ctx.client_id.as_deref() == Some(MIRROR_CLIENT_ID),
         rack: request.rack_id.to_string(),
         rights: ctx.clone(),

@@ -14,6 +14,7 @@ use chronik_types::{ErrorCode, LeaderEpoch, Offset, Timestamp};
 use futures_util::StreamExt as _;
 use futures_util::stream::FuturesOrdered;
 
+use crate::api::records::DEBUGGING_REPLICA;
 use crate::api::records::leader_check::LeaderCheck;
 use crate::request::context::RequestContext;
 
@@ -24,9 +25,6 @@ const MAX_TIMESTAMP: (i64, i16) = (-3, 7);
 const EARLIEST_LOCAL: (i64, i16) = (-4, 8);
 const LATEST_TIERED: (i64, i16) = (-5, 9);
 const EARLIEST_PENDING_UPLOAD: (i64, i16) = (-6, 11);
-
-/// The replica ID of tools that ask a follower about its own log.
-const DEBUGGING_REPLICA: i32 = -2;
 
 /// The first version with the leader epoch in the response.
 const WITH_LEADER_EPOCH: i16 = 4;

@@ -44,6 +44,40 @@ async fn concurrent_reads_keep_the_order_and_the_limit_of_the_request() {
     cluster.stop().await;
 }
 
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_follower_returns_its_records_to_a_debugging_replica_in_each_version() {
+    let cluster = Cluster::start(2, Duration::from_secs(300)).await;
+    let tp = TopicPartition { topic_id: cluster.create_topic("t", 1, &[1, 2]), partition: 0 };
+    let leader = cluster.broker(1);
+    replicated(leader, tp, append(leader, tp, "record").unwrap()).await;
+    let written = content(&leader.storage.log(tp).unwrap());
+
+    let records = (ErrorCode::None, &written[..]);
+    let refusal = (ErrorCode::NotLeaderOrFollower, &[][..]);
+    for (version, replica_id, (code, expected)) in
+        [(4, -2, records), (10, -2, records), (12, -2, records), (10, -1, refusal)]
+    {
+        let partition = FetchPartition { partition_max_bytes: 1 << 20, ..Default::default() };
+        let topic =
+            FetchTopic { topic: "t".into(), partitions: vec![partition], ..Default::default() };
+        // The follower learns the high watermark after the leader.
+        let request = FetchRequest {
+            replica_id,
+            min_bytes: 1,
+            max_wait_ms: 20_000,
+            topics: vec![topic],
+            ..Default::default()
+        };
+
+        let frame = send(cluster.broker(2), version, &request).await.expect("a response");
+        let (_, response) = decode_response::<FetchRequest<'_>>(&frame, version).unwrap();
+        let part = &response.responses[0].partitions[0];
+        let Records::Borrowed(found) = &part.records else { panic!("{part:?}") };
+        assert_eq!((part.error_code, &found[..]), (code.code(), expected), "version {version}");
+    }
+    cluster.stop().await;
+}
+
 #[tokio::test]
 async fn a_new_leader_does_not_name_itself_to_a_client_with_a_rack() {
     let cluster = Cluster::start(2, Duration::from_secs(300)).await;
