@@ -16,6 +16,7 @@ use chronik_security::quota::Quota;
 use chronik_types::{BrokerId, TopicPartition, Uuid};
 use tokio::sync::Semaphore;
 
+use crate::api::records::produce::reused_sequences::RefusedSequences;
 use crate::authentication::scram_sessions::ScramSessions;
 use crate::authentication::token_keys::ProviderKeys;
 use crate::fetch_sessions::FetchSessions;
@@ -42,6 +43,7 @@ pub(crate) struct Broker {
     pub fetch_sessions: FetchSessions,
     pub producer_ids: ProducerIds,
     pub producer_connections: ProducerConnections,
+    pub refused_sequences: RefusedSequences,
     pub rejected_first_batches: RejectedFirstBatches,
     pub reserved_topics: ReservedTopics,
     pub lost_brokers: LostBrokers,
@@ -99,6 +101,7 @@ impl Broker {
             fetch_sessions: FetchSessions::new(options.fetch_session_slots),
             producer_ids: ProducerIds::default(),
             producer_connections: ProducerConnections::default(),
+            refused_sequences: RefusedSequences::default(),
             rejected_first_batches: RejectedFirstBatches::default(),
             reserved_topics: ReservedTopics::default(),
             lost_brokers: LostBrokers::new(options.node_id, core.now()),

@@ -34,6 +34,9 @@ pub enum AppendOrigin {
     /// A produce request of a client: sequence numbers, producer epochs and transactions are
     /// checked.
     Client,
+    /// As [`Self::Client`], but a transaction can begin with the first sequence number of the producer's last batch.
+    /// The caller has ruled out that the batch is a late copy of that one.
+    ReusingClient,
     /// A coordinator of this cluster. Producer epochs and transactions of offset commits are
     /// checked; they have no sequence numbers.
     Coordinator,
@@ -100,7 +103,9 @@ impl Log {
             state = self.load_producers(state)?;
         }
         let (mut state, has_stored_records) = match origin {
-            AppendOrigin::Client => self.compare_with_stored(state, &batch.header, &batch.batch)?,
+            AppendOrigin::Client | AppendOrigin::ReusingClient => {
+                self.compare_with_stored(state, &batch.header, &batch.batch)?
+            }
             _ => (state, false),
         };
         let checked =
@@ -204,7 +209,9 @@ impl Log {
         }
         let now = self.shared.env.clock.wall().0;
         let loaded = state.written.as_mut().and_then(|written| written.producers.loaded_mut());
-        if let (Some(producers), AppendOrigin::Client) = (loaded, append.origin) {
+        if let Some(producers) = loaded
+            && matches!(append.origin, AppendOrigin::Client | AppendOrigin::ReusingClient)
+        {
             let count_max = self.shared.options.producers_per_log_max;
             producers.make_room(append.header.producer_id, now, count_max)?;
         }
@@ -323,7 +330,8 @@ impl LogState {
             duplicate: true,
         };
         match (origin, marker) {
-            (AppendOrigin::Client, _) => {
+            (AppendOrigin::ReusingClient, _) if producers.begins_with_last_sequence(header) => {}
+            (AppendOrigin::Client | AppendOrigin::ReusingClient, _) => {
                 let checked = producers.check_sequence(header, has_stored_records)?;
                 if let SequenceCheck::Duplicate(first) = checked {
                     let (base, last) = (first.base_offset(), first.last_offset);

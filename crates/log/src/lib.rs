@@ -107,6 +107,7 @@ pub use lookup::{TimestampAndOffset, TimestampLookup};
 pub use lost_flushes::rebuild_flush_records;
 pub use producers::ProducerSummary;
 pub use read::{FetchedBatches, LogRead, ReadLimit, SegmentRead, Visibility};
+pub use repeated_batch::LastBatch;
 pub use retention::{RetentionError, RetentionReport};
 pub use spread_flush::UnflushedLog;
 pub use stats::StorageStats;

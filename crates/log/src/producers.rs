@@ -107,12 +107,13 @@ impl ProducerEntry {
         }
     }
 
-    /// The stored batch whose first sequence number a transactional batch has.
+    /// The stored batch whose first sequence number a transactional batch has. After a reuse of that number, it is the
+    /// newest one.
     fn batch_like(&self, header: &BatchHeader) -> Option<&BatchMetadata> {
         if !header.attributes.is_transactional() || header.producer_epoch != self.epoch {
             return None;
         }
-        self.batches.iter().find(|batch| batch.first_sequence == header.base_sequence)
+        self.batches.iter().rfind(|batch| batch.first_sequence == header.base_sequence)
     }
 
     /// Whether a batch with this header can be a retry of `stored`, as far as the headers tell.
@@ -243,6 +244,17 @@ impl Producers {
         producer.batch_like(header).filter(|stored| producer.can_be_retry(stored, header)).copied()
     }
 
+    /// The last batch of a producer, if a transactional batch with this header has its first sequence number.
+    pub(crate) fn last_batch_like(&self, header: &BatchHeader) -> Option<BatchMetadata> {
+        let producer = self.by_id.get(&header.producer_id.0)?;
+        producer.batch_like(header).filter(|like| producer.batches.last() == Some(like)).copied()
+    }
+
+    /// Whether a batch with this header begins a transaction with the first sequence number of the batch before it.
+    pub(crate) fn begins_with_last_sequence(&self, header: &BatchHeader) -> bool {
+        self.last_batch_like(header).is_some() && !self.is_in_transaction(header.producer_id)
+    }
+
     /// Whether a batch with this header repeats a stored one, behind which are batches that can be late.
     pub(crate) fn precedes_suspect_batches(&self, header: &BatchHeader) -> bool {
         let Some(producer) = self.by_id.get(&header.producer_id.0) else { return false };
@@ -273,7 +285,7 @@ impl Producers {
             });
         }
         let is_same = |b: &&BatchMetadata| b.first_sequence == first && b.last_sequence == last;
-        if same_epoch && let Some(batch) = producer.batches.iter().find(is_same) {
+        if same_epoch && let Some(batch) = producer.batches.iter().rfind(is_same) {
             return Ok(SequenceCheck::Duplicate(*batch));
         }
         let expected = if same_epoch { producer.next_sequence() } else { 0 };

@@ -20,7 +20,38 @@ use crate::read::{LogRead, ReadLimit};
 /// The limit for decompressing a batch. A larger one counts as the same only if its bytes are.
 const DECOMPRESSED_BYTES_MAX: usize = 16 << 20;
 
+/// The last batch of a producer, compared with a new batch that has the same first sequence number.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct LastBatch {
+    /// Whether its transaction is open.
+    pub is_open: bool,
+    /// Whether the new batch has its records.
+    pub has_same_records: bool,
+}
+
 impl Log {
+    /// `None` unless `batch` is transactional, and has the first sequence number of the last batch of its producer. The
+    /// result can be outdated at once, so an append checks the sequence numbers again.
+    ///
+    /// # Errors
+    /// If the producer state or the stored batch cannot be read.
+    pub fn compare_with_last_batch(
+        self: &Arc<Self>,
+        header: &BatchHeader,
+        batch: &[u8],
+    ) -> Result<Option<LastBatch>, AppendError> {
+        let state = self.lock_with_producers()?;
+        let producers = state.written.as_ref().and_then(|written| written.producers.loaded());
+        let Some(producers) = producers else { return Ok(None) };
+        let Some(last) = producers.last_batch_like(header) else { return Ok(None) };
+        let is_open = producers.is_in_transaction(header.producer_id);
+        drop(state);
+
+        let stored = self.read_batch(&last)?;
+        let has_same_records = stored.is_some_and(|stored| has_same_records(&stored, batch));
+        Ok(Some(LastBatch { is_open, has_same_records }))
+    }
+
     /// Checks a batch of a client that uses sequence numbers again. Its application can produce the first aborted batch
     /// again, but not the later ones, which would then stay in its transaction. Nothing tells that from a retry.
     ///

@@ -534,6 +534,33 @@ fn each_repeated_batch_is_compared_with_the_stored_one() {
 }
 
 #[test]
+fn a_reusing_client_begins_a_transaction_with_the_sequence_of_its_last_batch() {
+    let reuse = |test: &TestStorage, sequence, value: &[u8]| {
+        let batch = record_with(0, sequence, Timestamp(1), value);
+        test.append_as_leader(batch, 1, AppendOrigin::ReusingClient)
+    };
+    let is_rejected =
+        |result| matches!(result, Err(AppendError::SequenceOfEndedTransaction { .. }));
+    let mut test = open();
+    test.begin_transaction(0, 0);
+    test.produce(0, 1).unwrap();
+    assert!(is_rejected(reuse(&test, 1, b"other")), "the retry of the last batch can follow");
+
+    test.end_transaction(MARKER).unwrap();
+    assert!(matches!(reuse(&test, 1, b"other"), Err(AppendError::UnverifiedTransaction)));
+    test.verify(0, 1);
+    assert!(is_rejected(reuse(&test, 0, b"other")), "that batch was acknowledged");
+    let appended = reuse(&test, 1, b"other").unwrap();
+    assert_eq!((appended.base_offset, appended.duplicate), (Offset(3), false));
+
+    test.sync_journal();
+    let test = test.crash();
+    assert_eq!(reuse(&test, 1, b"other").unwrap().base_offset, Offset(3));
+    assert!(is_retry(&test, 1, 1, b"other") && !is_retry(&test, 1, 1, b"value"));
+    assert!(!test.produce(0, 2).unwrap().duplicate);
+}
+
+#[test]
 fn repeated_batch_fails_its_transaction_if_the_stored_one_is_deleted() {
     let mut test = open();
     test.begin_transaction(0, 0);

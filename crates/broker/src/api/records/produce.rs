@@ -9,6 +9,7 @@
 //! frame, to release the rest of the frame.)
 
 mod response;
+pub(crate) mod reused_sequences;
 #[cfg(test)]
 pub(crate) mod tests;
 mod validation;
@@ -71,6 +72,7 @@ struct PartitionBatch {
     /// The position of the batch in the frame.
     range: Option<Range<usize>>,
     partition: Result<Arc<Partition>, RequestError>,
+    origin: AppendOrigin,
 }
 
 /// The parameters of a request that apply to all its batches.
@@ -103,6 +105,9 @@ pub(crate) async fn handle(
             return Deferred::CloseConnection;
         }
         ctx.phase_ended(Phase::Queue);
+        if reused_sequences::can_be_kafkajs(ctx) {
+            Box::pin(reused_sequences::check(ctx, &mut batches, &buffer)).await;
+        }
     }
     let deadline = ctx.broker.after(timeout);
     let needs_no_response = matches!(acks, Ok(Acks::None));
@@ -162,7 +167,8 @@ pub(crate) fn read(
                 Err(error) => Err(error.clone()),
                 Ok(_) => find(ctx, &topic.name, id, data.index, request.transactional_id.is_some()),
             };
-            batches.push(PartitionBatch { topic: at, index: data.index, range, partition });
+            let origin = AppendOrigin::Client;
+            batches.push(PartitionBatch { topic: at, index: data.index, range, partition, origin });
         }
     }
     let transactional_id = request.transactional_id.map(Cow::into_owned);
@@ -226,7 +232,7 @@ async fn append_all(
     let first_batches = &ctx.broker.rejected_first_batches;
     let mut consumed = 0;
     let mut outcomes = Vec::with_capacity(batches.len());
-    for PartitionBatch { topic, index, range, mut partition } in batches {
+    for PartitionBatch { topic, index, range, mut partition, origin } in batches {
         let batch = range.and_then(|range| split_out(&mut buffer, &mut consumed, range));
         let header = batch.as_deref().and_then(|bytes| BatchHeader::of(bytes).ok());
         let sent = topics.get(topic).zip(header.as_ref()).map(|(topic, header)| SentBatch {
@@ -246,7 +252,7 @@ async fn append_all(
             (Err(error), _) => Err(error.into()),
             (Ok(_), Err(error)) => Err(error.clone().into()),
             (Ok(partition), Ok(params)) => {
-                append(ctx, *params, partition, batch.unwrap_or_default()).await
+                append(ctx, *params, partition, batch.unwrap_or_default(), origin).await
             }
         };
         if let (Some(sent), Err(RejectedAppend { error, .. })) = (sent, &result) {
@@ -273,6 +279,7 @@ async fn append(
     params: AppendParams,
     partition: Arc<Partition>,
     batch: BytesMut,
+    origin: AppendOrigin,
 ) -> Result<Appended, RejectedAppend> {
     let AppendParams { mut acks, is_transactional, deadline, frame_bytes } = params;
     ctx.uses_topic(&partition.topic);
@@ -304,7 +311,7 @@ async fn append(
         let checked = partition.log.check_reused_sequence(&valid.header);
         checked.map_err(|error| RejectedAppend::by_log(append_error(&error), &partition))?;
     }
-    let appended = append_valid(&ctx.broker, acks, partition, valid, &mut permit)?;
+    let appended = append_valid(&ctx.broker, acks, partition, valid, origin, &mut permit)?;
     ctx.broker.monitoring.metrics.produced_bytes.inc_by(bytes as u64);
     ctx.broker.metrics.traffic.produced(&appended.partition, bytes as u64, records);
     ctx.count_rack_traffic(TrafficKind::Produce, None, bytes as u64);
@@ -316,10 +323,11 @@ fn append_valid(
     acks: Acks,
     partition: Arc<Partition>,
     batch: ValidBatch,
+    origin: AppendOrigin,
     permit: &mut AppendPermit,
 ) -> Result<Appended, RejectedAppend> {
     let appended = partition
-        .append(permit, batch, AppendOrigin::Client)
+        .append(permit, batch, origin)
         .inspect_err(|error| {
             if error.code == ErrorCode::PolicyViolation {
                 metrics::refused(broker, metrics::PRODUCERS_KEY, &partition);
