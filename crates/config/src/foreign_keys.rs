@@ -33,8 +33,9 @@ const KEYS: &Table = &[
     (
         "zookeeper.* zk.* authorizer.zookeeper.* password.encoder.* control.plane.listener.name \
          broker.id.generation.enable reserved.broker.max.id controller.message.queue.size",
-        "there is no ZooKeeper: nodes form a cluster with node.id and controller.quorum.voters, \
-         and a node without voters is a cluster of its own",
+        "there is no ZooKeeper mode: nodes form a cluster with node.id and \
+         controller.quorum.voters; a node without voters is a cluster of its own, and asks \
+         ZooKeeper only whether it is the only broker",
     ),
     (
         "host.name port advertised.host.name advertised.port",

@@ -39,7 +39,8 @@ pub use node::{
     AdminListener, AdminUsers, Authorizer, ClientAuth, Cluster, Concurrency, ConsoleMode, Exposure,
     Groups, HostPort, HttpAddress, HttpProxy, IdentityProvider, Journal, Listener, LogFormat,
     Memory, Network, NodeAuthentication, NodeConfig, OidcClient, Quorum, RegistryListener, Roles,
-    Sasl, SetupFile, Store, Tier, Tls, TlsVersions, Voter, parse, warning_of_unused_keys,
+    Sasl, SetupFile, Store, Tier, Tls, TlsVersions, Voter, ZooKeeper, parse,
+    warning_of_unused_keys,
 };
 pub use show::{Row, rows};
 pub use sources::{ConfigFile, Machine, Sources, UnreadableConfig};

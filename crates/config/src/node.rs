@@ -23,6 +23,7 @@ mod tier;
 mod tls;
 mod values;
 mod without_effect;
+mod zookeeper;
 
 use std::{collections::BTreeMap, num::NonZeroUsize, path::PathBuf, sync::Arc, time::Duration};
 
@@ -48,6 +49,7 @@ pub use self::tables::Tables;
 pub use self::tier::Tier;
 pub use self::tls::{ClientAuth, Store, Tls, TlsVersions};
 pub use self::without_effect::warning_of_unused_keys;
+pub use self::zookeeper::ZooKeeper;
 pub use chronik_types::HostPort;
 
 use self::{cluster::SESSION_TIMEOUT, values::Values};
@@ -64,6 +66,8 @@ pub struct NodeConfig {
     pub rack: Option<String>,
     /// Roles of the node, and settings of the cluster.
     pub cluster: Cluster,
+    /// `zookeeper.connect`, if no quorum is configured.
+    pub zookeeper: Option<ZooKeeper>,
     /// `listeners` with `advertised.listeners`.
     pub listeners: Vec<Listener>,
     /// How the nodes of the cluster authenticate each other.
@@ -265,7 +269,7 @@ pub enum LogFormat {
 /// # Errors
 /// All errors, in the order of the sources.
 pub fn parse(sources: &Sources) -> Result<NodeConfig, Vec<ConfigError>> {
-    let Settings { values: settings, mut errors, notices, client_users, .. } =
+    let Settings { values: settings, mut errors, notices, client_users, zookeeper_connect, .. } =
         Settings::read(sources);
     let mut values = Values::new(&settings);
     values.notices = notices;
@@ -276,6 +280,7 @@ pub fn parse(sources: &Sources) -> Result<NodeConfig, Vec<ConfigError>> {
         without_effect::report_keys_of_controllers(&mut values);
     }
     let quorum = quorum::parse(&mut values);
+    let zookeeper = zookeeper::resolve(&values, zookeeper_connect, node_id, &quorum);
     let own_voter = quorum.voters.iter().find(|voter| voter.id == node_id);
     let own_voter = own_voter.map(|voter| voter.address.clone());
     let jaas = jaas_sections(sources, &client_users);
@@ -348,6 +353,7 @@ pub fn parse(sources: &Sources) -> Result<NodeConfig, Vec<ConfigError>> {
         node_id,
         rack: values.set_text("broker.rack"),
         cluster: cluster::resolve(&mut values, roles, quorum),
+        zookeeper,
         listeners: listeners.all,
         node_authentication,
         admin_listener,

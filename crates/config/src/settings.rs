@@ -32,6 +32,8 @@ pub(crate) struct Settings {
     pub(crate) errors: Vec<ConfigError>,
     pub(crate) notices: Vec<String>,
     pub(crate) client_users: ClientUsers,
+    /// `zookeeper.connect`, which is not a key of this program.
+    pub(crate) zookeeper_connect: Option<Setting>,
     /// The keys and variables of other software, by the reason why they are ignored.
     foreign: BTreeMap<&'static str, Vec<String>>,
     declarations: BTreeMap<String, String>,
@@ -201,6 +203,11 @@ impl Settings {
     fn add_unknown(&mut self, key: String, value: &str, origin: Origin) {
         if let Some(reason) = foreign_keys::refusal(&key, value) {
             return self.errors.push(ConfigError::Rule { origin, key, reason: reason.to_owned() });
+        }
+
+        if key == "zookeeper.connect" {
+            let setting = Setting { value: value.to_owned(), secret: None, origin: origin.clone() };
+            self.zookeeper_connect = Some(setting);
         }
 
         let variable = match &origin {

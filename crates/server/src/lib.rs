@@ -57,6 +57,8 @@ mod running;
 mod setup;
 #[cfg(feature = "cli")]
 mod start;
+#[cfg(feature = "cli")]
+mod zookeeper;
 
 #[cfg(feature = "cli")]
 pub use chronik_cli::Exit;

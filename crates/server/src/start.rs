@@ -19,8 +19,11 @@ use tokio::{
 };
 
 use crate::{
-    Running, StartError, config_command, healthcheck, logging::LogLevel, machine, permissions,
+    Running, StartError, config_command, healthcheck,
+    logging::LogLevel,
+    machine, permissions,
     setup::PendingSetup,
+    zookeeper::{Registration, SeveralBrokers},
 };
 
 /// Time limit for the detection of another node at the same address.
@@ -112,6 +115,14 @@ async fn run_node(config: &NodeConfig, level: LogLevel) -> Exit {
             return Exit::Configuration;
         }
     };
+    let mut registration = tokio::select! {
+        registered = Registration::acquire(&env, config) => match registered {
+            Ok(registration) => registration,
+            Err(error) => return refuse(&error),
+        },
+        name = signals.next() => return exit_during_startup(name),
+    };
+
     let open_files = machine::raise_open_files();
     let mut reserved_topics = chronik_cli::initial_dev_topics(&env);
     reserved_topics.extend(setup.iter().flat_map(PendingSetup::topics));
@@ -126,11 +137,7 @@ async fn run_node(config: &NodeConfig, level: LogLevel) -> Exit {
                 return exit;
             }
         },
-        name = signals.next() => {
-            // No orderly stop is necessary, because nothing has been acknowledged.
-            tracing::info!("received {name} during startup; exiting");
-            return Exit::Done;
-        }
+        name = signals.next() => return exit_during_startup(name),
     };
     readiness.get_or_init(|| running.readiness.clone());
 
@@ -151,9 +158,27 @@ async fn run_node(config: &NodeConfig, level: LogLevel) -> Exit {
         biased;
         signal = serve => signal,
         reason = running.failed() => exit_after_failure(&reason),
+        error = registration.lost() => {
+            let exit = refuse(&error);
+            running.stop().await;
+            return exit;
+        }
         signal = signals.next() => signal,
     };
-    stop(running, signal, signals).await
+    let exit = stop(running, signal, signals).await;
+    registration.release().await;
+    exit
+}
+
+fn refuse(error: &SeveralBrokers) -> Exit {
+    print_error(error);
+    Exit::Configuration
+}
+
+/// No orderly stop is necessary, because nothing has been acknowledged.
+fn exit_during_startup(signal: &str) -> Exit {
+    tracing::info!("received {signal} during startup; exiting");
+    Exit::Done
 }
 
 /// Prints the line that reports that clients can connect.

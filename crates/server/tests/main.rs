@@ -75,3 +75,4 @@ mod transcripts;
 mod unknown_figures;
 mod upgrade;
 mod wait;
+mod zookeeper;
