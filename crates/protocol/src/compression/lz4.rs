@@ -1,6 +1,6 @@
 //! LZ4 frames as Java clients write them, and a check that Java clients can read a frame.
 
-use std::io::Write as _;
+use std::io::{self, Read as _, Write as _};
 
 use lz4_flex::frame::{BlockMode, BlockSize, Error, FrameDecoder, FrameEncoder, FrameInfo};
 
@@ -14,6 +14,8 @@ pub(super) fn compress(bytes: &[u8]) -> Result<Vec<u8>, Error> {
     let info = FrameInfo::new().block_size(BlockSize::Max64KB).block_mode(BlockMode::Independent);
     let mut encoder = FrameEncoder::with_frame_info(info, Vec::with_capacity(bytes.len() / 2));
     encoder.write_all(bytes)?;
+    // Otherwise the header of a frame with one block gets the size of the content, which Java does not write.
+    encoder.flush()?;
     encoder.finish()
 }
 
@@ -35,4 +37,14 @@ pub(super) fn decoder(bytes: &[u8]) -> Result<FrameDecoder<&[u8]>, DecompressErr
         ));
     }
     Ok(FrameDecoder::new(bytes))
+}
+
+/// Reads from a frame. For Java, an empty uncompressed block ends the frame; the library rejects that block.
+pub(super) fn read(decoder: &mut FrameDecoder<&[u8]>, out: &mut [u8]) -> io::Result<usize> {
+    decoder.read(out).or_else(|error| {
+        match error.get_ref().and_then(|cause| cause.downcast_ref()) {
+            Some(Error::InvalidBlockInfo) => Ok(0),
+            _ => Err(error),
+        }
+    })
 }

@@ -70,7 +70,7 @@ impl<'a> Decompressor<'a> {
             Inner::None(bytes) => bytes.read(out),
             Inner::Gzip(decoder) => decoder.read(out),
             Inner::Snappy(blocks) => Ok(blocks.read(out)?),
-            Inner::Lz4(decoder) => decoder.read(out),
+            Inner::Lz4(decoder) => lz4::read(decoder, out),
             Inner::Zstd(decoder) => decoder.read(out),
         };
         let count = read.map_err(|e| corrupt(self.codec, &e))?;

@@ -70,9 +70,20 @@ fn snappy_and_lz4_use_the_framing_of_java() {
     }
     assert_eq!(blocks, 4);
 
-    let lz4 = compress(CompressionType::Lz4, None, &bytes).unwrap();
-    // Version 1, independent blocks, no checksums, no size; blocks of 64 KiB.
-    assert_eq!(lz4[..6], [0x04, 0x22, 0x4D, 0x18, 0x60, 0x40]);
+    for length in [1, 64 << 10, bytes.len()] {
+        let lz4 = compress(CompressionType::Lz4, None, &bytes[..length]).unwrap();
+        // Version 1, independent blocks, no checksums, no size; blocks of 64 KiB.
+        assert_eq!(lz4[..6], [0x04, 0x22, 0x4D, 0x18, 0x60, 0x40], "{length} bytes");
+    }
+}
+
+#[test]
+fn an_empty_uncompressed_block_ends_an_lz4_frame_as_in_java() {
+    let mut frame = compress(CompressionType::Lz4, None, b"records").unwrap();
+    let end_mark = frame.split_off(frame.len() - 4);
+    frame.extend(0x8000_0000_u32.to_le_bytes());
+    frame.extend(end_mark);
+    assert_eq!(decompress(CompressionType::Lz4, &frame, 100).unwrap(), b"records");
 }
 
 #[test]
