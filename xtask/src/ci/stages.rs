@@ -68,6 +68,7 @@ pub const SUITES: &[Stage] = &[
     suite("mirror", "tests/mirror/run", &["clients"]),
     suite("groups", "tests/groups/run", &["clients"]),
     suite("cluster", "tests/cluster/run --test check --test production", &["programs", "clients"]),
+    suite("monitoring", "tests/monitoring/run", &["programs", "monitoring", "promtool"]),
     suite("fixture", "tests/packages/run fixture", &["clients"]),
     suite("secure", "tests/cluster/run --test secure", &["programs", "pytest"]).privileged(),
 ];

@@ -77,9 +77,9 @@ impl Collector for StorageMetrics {
             let kind = MetricType::Histogram;
             let mut histogram =
                 encoder.encode_descriptor(name, help, Some(&Unit::Seconds), kind)?;
-            // The last bucket also counts longer times.
+            // The last bucket also counts longer times. Quantiles and strict parsers need its bound to be `+Inf`.
             let mut buckets: Vec<_> = times.buckets().collect();
-            buckets.last_mut().into_iter().for_each(|(bound, _)| *bound = f64::MAX);
+            buckets.last_mut().into_iter().for_each(|(bound, _)| *bound = f64::INFINITY);
             let seconds = times.micros as f64 / 1e6;
             histogram.encode_histogram::<NoLabelSet>(seconds, times.count(), &buckets, None)?;
             // An alias of the sum. As a counter, its family would have the name of the histogram.
