@@ -13,6 +13,22 @@ groups:
           description: >-
             All nodes are down or starting, or Prometheus cannot reach their admin listeners.
 
+      - alert: ChronikNotScraped
+        # Without a successful scrape, only the name of a job or the port of its targets shows that it is Chronik's.
+        # The last line covers any other job, and a missing one, as long as no cluster at all is scraped.
+        expr: |-
+          max by (job) (
+            max_over_time(up{job=~"(?i).*chronik.*"}[1d]) or max_over_time(up{instance=~".+:9644"}[1d])
+          ) == 0
+          or on () absent_over_time(chronik_problems{kind="node_down"}[1d])
+        for: 5m
+        labels: { severity: critical }
+        annotations:
+          summary: '{{ or $labels.job "Chronik" }}: no scrape has succeeded, so no other alert can fire'
+          description: >-
+            The page "Targets" of Prometheus shows the error. Compare the addresses, the scheme, the CA and the login of
+            the job with admin.listener; see docs/monitoring.md#metrics.
+
       - alert: ChronikNodeDown
         expr: max by (job) (chronik_problems{kind="node_down"}) > 0
         for: 5m

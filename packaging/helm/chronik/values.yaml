@@ -139,7 +139,7 @@ extraEnvFrom: []
 extraVolumes: []
 extraVolumeMounts: []
 
-# Objects of the Prometheus Operator. `endpoint` adds fields such as basicAuth.
+# Objects of the Prometheus Operator. `endpoint` adds fields such as basicAuth, or scheme and tlsConfig for an admin listener with TLS.
 serviceMonitor:
   enabled: false
   labels: {}
