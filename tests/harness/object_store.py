@@ -1,5 +1,6 @@
 """MinIO with static keys, and proxies in front of it that count requests and make them fail. MinIO listens on loopback."""
 
+import base64
 import hashlib
 import hmac
 import http.client
@@ -14,17 +15,20 @@ from collections.abc import Iterable, Iterator, Mapping, Sequence
 from contextlib import closing, contextmanager, suppress
 from http.server import BaseHTTPRequestHandler, ThreadingHTTPServer
 from pathlib import Path
+from random import Random
 from typing import Any, Self
 from urllib.parse import parse_qsl, quote, urlsplit
 
 from .errors import Failure
 from .installation import install_tools
+from .options import OPTIONS
 from .process import Process, free_ports
 from .waiting import await_state
 
 MINIO = Path(os.environ.get("XDG_CACHE_HOME") or Path.home() / ".cache") / "chronik/minio-2025.01.20/bin/minio"
 BUCKET, REGION, ACCESS_KEY, SECRET_KEY = "records", "us-east-1", "chronik-test", "chronik-test-secret"
 TIMEOUT_S = 120
+SLOW_READ_S = 0.7
 ERRORS = {403: "AccessDenied", 503: "SlowDown"}
 
 
@@ -132,7 +136,9 @@ class Store(Process):
             return response, response.read()
 
     def call(self, method: str, target: str, body: bytes = b"") -> bytes:
-        response, content = self.exchange(method, target, body, signed(method, target, self.address, body))
+        # Changes of the settings of a bucket need this checksum.
+        checksum = {"content-md5": base64.b64encode(hashlib.md5(body).digest()).decode()} if body else {}
+        response, content = self.exchange(method, target, body, signed(method, target, self.address, body, checksum))
         if response.status >= 300:
             raise Failure(f"{method} {target}: {response.status} {content!r}")
         return content
@@ -156,10 +162,12 @@ class Proxy(ThreadingHTTPServer):
 
     `requests` counts by operation and folder, such as ("put", "data"), and `requests_by_client` by operation and IP address.
     Each request waits for `delay_s`, unless `operation_delays_s` has its operation.
+    The share `slow_reads` of the reads waits for `SLOW_READ_S` instead. `storage_classes` has those of all uploads.
     """
 
     request_queue_size = 256
     delay_s: float = 0
+    slow_reads: float = 0
 
     def __init__(self, store: Store, signs: bool = False, host: str = "127.0.0.1") -> None:
         """With `signs`, the proxy replaces the signatures, which MinIO refuses from a node with a shifted clock."""
@@ -169,6 +177,8 @@ class Proxy(ThreadingHTTPServer):
         self.operation_delays_s: dict[str, float] = {}
         self.requests: Counter[tuple[str, str]] = Counter()
         self.requests_by_client: Counter[tuple[str, str]] = Counter()
+        self.storage_classes: dict[str, str | None] = {}
+        self.random = Random(OPTIONS.seed)
         self.lock = threading.Lock()
 
         self.fault: str | None = None
@@ -196,6 +206,11 @@ class Proxy(ThreadingHTTPServer):
         """Killed nodes and a stopped MinIO end connections."""
         if not isinstance(sys.exception(), OSError | http.client.HTTPException):
             super().handle_error(request, client_address)
+
+    def delay_of(self, operation: str) -> float:
+        if operation == "get" and self.random.random() < self.slow_reads:
+            return SLOW_READ_S
+        return self.operation_delays_s.get(operation, self.delay_s)
 
     @contextmanager
     def failing(self, fault: str | None) -> Iterator[None]:
@@ -225,11 +240,18 @@ class Forwarder(BaseHTTPRequestHandler):
     def log_message(self, *_: object) -> None:
         pass
 
+    def operation(self) -> str:
+        if "list-type" in self.path:
+            return "list"
+        if "?lifecycle" in self.path:
+            return "lifecycle"
+        return "delete" if self.command == "POST" else self.command.lower()
+
     def forward(self) -> None:
         proxy, length = self.server, int(self.headers.get("content-length", 0))
         if len(body := self.rfile.read(length)) < length:
             return self.disconnect()
-        operation = "list" if "list-type" in self.path else "delete" if self.command == "POST" else self.command.lower()
+        operation = self.operation()
         folder = re.search(
             r"\b(data|catalogs|probes)\b",
             self.path.replace("%2F", "/") + (body.decode() if self.command == "POST" else ""),
@@ -239,6 +261,8 @@ class Forwarder(BaseHTTPRequestHandler):
             proxy.requests[operation, folder[1] if folder else ""] += 1
             proxy.requests_by_client[operation, self.client_address[0]] += 1
             proxy.affected += fault is not None
+            if operation == "put":
+                proxy.storage_classes[self.path] = self.headers["x-amz-storage-class"]
         if fault in ("503", f"deny {operation}"):
             status = 503 if fault == "503" else 403
             return self.respond(
@@ -248,7 +272,7 @@ class Forwarder(BaseHTTPRequestHandler):
             )
         with proxy.changed:
             proxy.changed.wait_for(lambda: proxy.fault != "hanging")
-        time.sleep(1 if fault == "slow" else proxy.operation_delays_s.get(operation, proxy.delay_s))
+        time.sleep(1 if fault == "slow" else proxy.delay_of(operation))
         headers = {name.lower(): value for name, value in self.headers.items()}
         if proxy.signs:
             headers |= signed(self.command, self.path, headers["host"], body)

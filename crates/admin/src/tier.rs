@@ -163,8 +163,17 @@ pub struct Probe {
     pub url: String,
     /// The operations that have failed.
     pub failures: Vec<ProbeFailure>,
-    /// The folder of the replication objects, if the store would keep them after their deletion.
-    pub kept_folder: Option<String>,
+    /// What is wrong with the lifecycle rules for the replication objects.
+    pub lifecycle_fault: Option<LifecycleFault>,
+}
+
+/// The lifecycle rules of a bucket with versioning do not suit the replication objects.
+#[derive(Debug)]
+pub struct LifecycleFault {
+    /// The folder of these objects.
+    pub folder: String,
+    /// A sentence with the cause.
+    pub text: String,
 }
 
 /// An operation of a probe has failed.
@@ -503,7 +512,10 @@ pub async fn probe(client: &Client, broker: i32) -> Result<Probe> {
         Probe {
             url: response.url.to_string(),
             failures: failures.collect(),
-            kept_folder: Some(response.kept_folder.to_string()).filter(|folder| !folder.is_empty()),
+            lifecycle_fault: (!response.kept_folder.is_empty()).then(|| LifecycleFault {
+                folder: response.kept_folder.to_string(),
+                text: response.lifecycle_fault.to_string(),
+            }),
         }
     };
     describe(&client.broker(broker).await?, &request, WAIT, read).await

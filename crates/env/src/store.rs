@@ -2,6 +2,7 @@
 //!
 //! **Invariants**
 //! - A call makes one attempt. Its caller has the deadlines and the retries, so that simulations run them.
+//!   The exception is a write whose storage class the store refuses; see [`ObjectStore::put_short_lived`].
 //! - A write that has failed, or whose future was dropped, can still take effect at any later time.
 //! - A listing can omit objects, and [`StoreErrorKind::NotFound`] can also mean a missing bucket.
 
@@ -13,11 +14,11 @@ mod causes;
 mod clients;
 #[cfg(not(chronik_sim))]
 mod directory;
+#[cfg(not(chronik_sim))]
+mod lifecycle;
 mod location;
 #[cfg(not(chronik_sim))]
 mod real;
-#[cfg(not(chronik_sim))]
-mod versioning;
 
 mod sim;
 
@@ -45,11 +46,24 @@ pub trait ObjectStore: Send + Sync {
     /// Stores the chunks as one object, durably.
     fn put<'s>(&'s self, name: &'s str, chunks: Vec<Bytes>) -> StoreFuture<'s, ()>;
 
+    /// Stores an object that is deleted within minutes. It gets the standard storage class instead of the default of the
+    /// bucket, because colder classes bill each object for 30 days or more. A store that refuses the class gets the
+    /// object again without one.
+    fn put_short_lived<'s>(&'s self, name: &'s str, chunks: Vec<Bytes>) -> StoreFuture<'s, ()> {
+        self.put(name, chunks)
+    }
+
     /// Reads an object, or a part of it. The result can be shorter than the range.
     fn get<'s>(&'s self, name: &'s str, range: Option<Range<u64>>) -> StoreFuture<'s, Bytes>;
 
     /// Describes an object that is not empty.
     fn describe<'s>(&'s self, name: &'s str) -> StoreFuture<'s, ObjectInfo>;
+
+    /// What the lifecycle rules do in the folder of an object that is not empty. `None` unless the store says that the
+    /// object has versions, which only S3 does.
+    fn lifecycle<'s>(&'s self, _name: &'s str) -> StoreFuture<'s, Option<Lifecycle>> {
+        Box::pin(async { Ok(None) })
+    }
 
     /// One page of the objects in a folder and its subfolders. The name of a folder does not end with `/`.
     fn list<'s>(&'s self, folder: &'s str, token: Option<&'s str>) -> StoreFuture<'s, Page>;
@@ -68,9 +82,17 @@ pub struct ObjectInfo {
     pub bytes: u64,
     /// The time of the write by the clock of the store, which can round it down to a second. `None` if it is unknown.
     pub modified: Option<Timestamp>,
-    /// Whether the store would keep it after its deletion: the bucket has versioning, and the lifecycle rule
-    /// `chronik-replication` does not apply to this object. Only S3 tells this.
-    pub outlives_deletion: bool,
+}
+
+/// What the lifecycle rules of a bucket with versioning do with all objects of one folder.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub struct Lifecycle {
+    /// The days for which the bucket keeps a deleted object; `None` for ever.
+    pub old_version_days: Option<u32>,
+    /// The days for which it keeps a delete marker that has no old version; `None` for ever.
+    pub delete_marker_days: Option<u32>,
+    /// Whether one of these rules also deletes current objects in the other folders of the parent.
+    pub expires_other_objects: bool,
 }
 
 /// A part of a listing.

@@ -9,8 +9,8 @@ use std::time::Duration;
 use bytes::Bytes;
 use chronik_env::store::StoreErrorKind::{Denied, NoCredentials, NotFound, Other, Throttled};
 use chronik_env::store::{
-    AwsKey, Bucket, Credentials, ObjectStore, S3, Service, SimStore, StoreFaults, StoreLocation,
-    open,
+    AwsKey, AzureCredentials, Bucket, Credentials, ObjectStore, S3, Service, SimStore, StoreFaults,
+    StoreLocation, open,
 };
 use chronik_types::Secret;
 use tokio::io::{AsyncBufReadExt as _, AsyncReadExt as _, AsyncWriteExt as _, BufReader};
@@ -261,4 +261,64 @@ async fn credentials_of_an_instance_come_from_its_metadata_service() {
     let error = store.delete("a/x").await.unwrap_err();
     assert_eq!(error.kind, NoCredentials { is_refused: true });
     assert!(error.message.starts_with("no credentials from the instance metadata"), "{error}");
+}
+
+/// The values of a header in these requests.
+fn header_values(heads: &[String], name: &str) -> Vec<Option<String>> {
+    let value = |line: &str| Some(line.strip_prefix(name)?.strip_prefix(": ")?.to_owned());
+    heads.iter().map(|head| head.lines().find_map(value)).collect()
+}
+
+#[tokio::test]
+async fn short_lived_objects_have_the_standard_class_and_others_the_default() {
+    let mut mock = Mock::start(|_| (200, String::new())).await;
+    let of_service = |service| {
+        let endpoint = Some(mock.url.clone());
+        let bucket = Bucket { name: "bucket".into(), folder: String::new(), endpoint, service };
+        open(&StoreLocation::Bucket(Box::new(bucket)), None).unwrap()
+    };
+
+    let key_file = std::env::temp_dir().join(format!("chronik-env-key-{}", std::process::id()));
+    let account =
+        r#"{"private_key": "", "private_key_id": "", "client_email": "", "disable_oauth": true}"#;
+    std::fs::write(&key_file, account).unwrap();
+    let google = of_service(Service::Google { key_file: key_file.to_str().map(str::to_owned) });
+    std::fs::remove_file(key_file).unwrap();
+
+    let credentials = AzureCredentials::Key(Secret::new("a2V5"));
+    let azure = of_service(Service::Azure { account: "account".into(), credentials });
+
+    for (store, header, class) in [
+        (bucket(&mock.url, key()), "x-amz-storage-class", "STANDARD"),
+        (google, "x-goog-storage-class", "STANDARD"),
+        (azure, "x-ms-access-tier", "Hot"),
+    ] {
+        store.put_short_lived("a/x", chunks()).await.unwrap();
+        store.put("a/y", chunks()).await.unwrap();
+        assert_eq!(header_values(&mock.received(), header), [Some(class.to_owned()), None]);
+    }
+}
+
+#[tokio::test]
+async fn only_a_store_that_refuses_the_class_gets_objects_without_one() {
+    const HEADER: &str = "x-amz-storage-class";
+    for (code, refuses_plain_writes, classes) in [
+        ("InvalidStorageClass", false, [true, false, false].as_slice()),
+        ("RequestTimeout", false, &[true, true]),
+        ("InvalidArgument", true, &[true, false, true, false]),
+    ] {
+        let respond = move |head: &str| match refuses_plain_writes || head.contains(HEADER) {
+            true => (400, format!("<Error><Code>{code}</Code></Error>")),
+            false => (200, String::new()),
+        };
+        let mut mock = Mock::start(respond).await;
+        let store = bucket(&mock.url, key());
+
+        for _ in 0..2 {
+            let result = store.put_short_lived("a/x", chunks()).await;
+            assert_eq!(result.is_ok(), code == "InvalidStorageClass", "{code}: {result:?}");
+        }
+        let sent = header_values(&mock.received(), HEADER);
+        assert_eq!(Vec::from_iter(sent.iter().map(Option::is_some)), classes, "{code}");
+    }
 }

@@ -27,6 +27,7 @@ pub mod deleted_topics;
 mod erasure;
 pub mod error;
 mod leader;
+mod lifecycle;
 mod load;
 pub(crate) mod lookup;
 mod markers;

@@ -1,6 +1,6 @@
 //! Check of the object store from each broker, if the cluster has one.
 
-use chronik_admin::tier::{self, Probe};
+use chronik_admin::tier::{self, LifecycleFault, Probe};
 use chronik_admin::{
     lookup::{Lookup, Unchecked},
     mirrors::check::listed,
@@ -39,7 +39,7 @@ pub(super) async fn check(
         brokers.iter().map(|broker| broker.id).filter(|id| !down.contains(id)).collect();
     let results = join_all(ids.iter().map(|id| tier::probe(client, *id))).await;
     let has_store = results.iter().flatten().any(|probe| !probe.url.is_empty());
-    let kept = results.iter().flatten().find_map(kept_objects);
+    let lifecycle = results.iter().flatten().find_map(lifecycle_finding);
     for (id, result) in ids.into_iter().zip(results) {
         match result {
             Ok(probe) if !probe.url.is_empty() => match fault(id, &probe) {
@@ -59,8 +59,8 @@ pub(super) async fn check(
         }
     }
 
-    if let Some(finding) = kept {
-        let help = "Add that rule for this prefix; see docs/cloud-cost.md#prepare-the-bucket.";
+    if let Some(finding) = lifecycle {
+        let help = "docs/cloud-cost.md#prepare-the-bucket has the rule for this prefix, and the permission.";
         report.warning(printable(finding.as_bytes()), help)?;
     }
 
@@ -77,13 +77,11 @@ pub(super) async fn check(
     Ok(())
 }
 
-/// The finding if old versions keep, and bill, all records that were replicated through the store.
-fn kept_objects(probe: &Probe) -> Option<String> {
-    let folder = probe.kept_folder.as_ref()?;
+/// The finding if old versions can keep, and bill, all records that were replicated through the store.
+fn lifecycle_finding(probe: &Probe) -> Option<String> {
+    let LifecycleFault { folder, text } = probe.lifecycle_fault.as_ref()?;
     let url = probe.url.trim_end_matches('/');
-    Some(format!(
-        "the bucket has versioning and lacks the lifecycle rule chronik-replication, so it can keep the deleted objects in {url}/{folder}/"
-    ))
+    Some(format!("a bucket with versioning needs a lifecycle rule for {url}/{folder}/. {text}"))
 }
 
 /// Older nodes have no store, and other checks report unreachable brokers.
@@ -160,7 +158,8 @@ mod tests {
             is_denied: true,
             lacks_credentials: true,
         };
-        let probe = Probe { url: "s3://b".to_owned(), failures: vec![failure], kept_folder: None };
+        let probe =
+            Probe { url: "s3://b".to_owned(), failures: vec![failure], lifecycle_fault: None };
         assert_eq!(fault(1, &probe).unwrap().0, "broker 1 cannot log in for s3://b: any text");
     }
 
@@ -174,7 +173,7 @@ mod tests {
                 lacks_credentials: false,
             });
             let probe =
-                Probe { url: url.to_owned(), failures: failures.collect(), kept_folder: None };
+                Probe { url: url.to_owned(), failures: failures.collect(), lifecycle_fault: None };
             fault(1, &probe).map(|(finding, _)| finding).unwrap_or_default()
         };
         assert_eq!(finding("s3://b", &[]), "");

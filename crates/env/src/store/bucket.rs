@@ -2,52 +2,57 @@
 
 use std::ops::Range;
 use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering};
 
 use bytes::Bytes;
 use object_store::list::{PaginatedListOptions, PaginatedListResult};
-use object_store::{ObjectStoreExt as _, path::Path};
+use object_store::{Attribute, Attributes, ObjectStoreExt as _, PutPayload, path::Path};
 use rustls::ClientConfig;
 
-use super::clients::{self, Client};
+use super::clients::{self, Client, Clients};
+use super::lifecycle::parent_of;
 use super::{
-    Bucket, ObjectInfo, ObjectStore, Page, Service, StoreError, StoreErrorKind, StoreFuture,
-    causes, prefix_of, real,
+    Bucket, Lifecycle, ObjectInfo, ObjectStore, Page, Service, StoreError, StoreErrorKind,
+    StoreFuture, causes, prefix_of, real,
 };
 
 pub(super) struct BucketStore {
-    client: Box<dyn Client>,
+    clients: Clients,
     /// The URL of the bucket, for messages.
     bucket: String,
     /// The beginning of all keys: empty, or a folder with a final `/`.
     prefix: String,
     /// The URL of the server, for messages.
     server: String,
-    /// The source of credentials, for messages.
-    source: &'static str,
+    /// The storage class without a minimum duration.
+    standard_class: &'static str,
+    /// Set when a write has failed with that class, and has then succeeded without it.
+    refuses_class: AtomicBool,
 }
 
 impl BucketStore {
     /// Sends no request.
     pub(super) fn new(bucket: &Bucket, tls: Option<Arc<ClientConfig>>) -> Result<Self, StoreError> {
-        let (client, source) = clients::build(bucket, tls, &crate::env_var)?;
-        let scheme = match bucket.service {
-            Service::S3(_) => "s3",
-            Service::Azure { .. } => "azure",
-            Service::Google { .. } => "gs",
+        let (scheme, standard_class) = match bucket.service {
+            Service::S3(_) => ("s3", "STANDARD"),
+            Service::Azure { .. } => ("azure", "Hot"),
+            Service::Google { .. } => ("gs", "STANDARD"),
         };
         Ok(Self {
-            client,
+            clients: clients::build(bucket, tls, &crate::env_var)?,
             bucket: format!("{scheme}://{}", bucket.name),
             prefix: prefix_of(&bucket.folder),
             server: clients::server(bucket),
-            source,
+            standard_class,
+            refuses_class: AtomicBool::new(false),
         })
     }
 
     /// Fills the cache of credentials first, so that an error of their source is not taken for one of the bucket.
     async fn client(&self) -> Result<&dyn Client, StoreError> {
-        self.client.log_in().await.map_err(|error| causes::of_login(&error, self.source))?;
-        Ok(&*self.client)
+        let Clients { objects, source, .. } = &self.clients;
+        objects.log_in().await.map_err(|error| causes::of_login(&error, source))?;
+        Ok(&**objects)
     }
 
     fn path(&self, name: &str) -> Path {
@@ -98,6 +103,25 @@ impl ObjectStore for BucketStore {
         })
     }
 
+    fn put_short_lived<'s>(&'s self, name: &'s str, chunks: Vec<Bytes>) -> StoreFuture<'s, ()> {
+        Box::pin(async move {
+            if self.refuses_class.load(Ordering::Relaxed) {
+                return self.put(name, chunks).await;
+            }
+
+            let payload: PutPayload = chunks.iter().cloned().collect();
+            let class = Attributes::from_iter([(Attribute::StorageClass, self.standard_class)]);
+            match self.client().await?.put_opts(&self.path(name), payload, class.into()).await {
+                Err(error) if causes::can_refuse_class(&error) => {
+                    self.put(name, chunks).await?;
+                    self.refuses_class.store(true, Ordering::Relaxed);
+                    Ok(())
+                }
+                stored => stored.map(drop).map_err(|error| self.failure("write", name, &error)),
+            }
+        })
+    }
+
     fn get<'s>(&'s self, name: &'s str, range: Option<Range<u64>>) -> StoreFuture<'s, Bytes> {
         Box::pin(async move {
             let content = real::read(self.client().await?, &self.path(name), range).await;
@@ -109,6 +133,21 @@ impl ObjectStore for BucketStore {
         Box::pin(async move {
             let info = real::describe(self.client().await?, &self.path(name)).await;
             info.map_err(|error| self.failure("read", name, &error))
+        })
+    }
+
+    fn lifecycle<'s>(&'s self, name: &'s str) -> StoreFuture<'s, Option<Lifecycle>> {
+        Box::pin(async move {
+            let Some(rules) = &self.clients.lifecycle else { return Ok(None) };
+            let path = self.path(name);
+            let properties = real::properties(self.client().await?, &path).await;
+            let version = properties.map_err(|error| self.failure("read", name, &error))?.version;
+
+            // Objects have the version `null` while versioning is suspended.
+            if version.is_none_or(|version| version == "null") {
+                return Ok(None);
+            }
+            rules.of_folder(parent_of(path.as_ref())).await.map(Some)
         })
     }
 

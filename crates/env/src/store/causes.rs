@@ -47,8 +47,7 @@ pub(super) fn of_login(error: &object_store::Error, source: &str) -> StoreError 
 /// The kind and the description of a failed request to `server`.
 pub(super) fn of_request(error: &object_store::Error, server: &str) -> (StoreErrorKind, String) {
     let cause = innermost(error);
-    if let Some(response) = cause.strip_prefix("Server returned non-2xx status code: ") {
-        let (status, body) = response.split_once(": ").unwrap_or((response, ""));
+    if let Some((status, body)) = status_and_body(&cause) {
         return of_response(status, body);
     }
 
@@ -75,11 +74,36 @@ pub(super) fn of_request(error: &object_store::Error, server: &str) -> (StoreErr
     (Other, text)
 }
 
+/// Whether a write can have failed because the store does not know its storage class.
+pub(super) fn can_refuse_class(error: &object_store::Error) -> bool {
+    const CODES: [&str; 8] = [
+        // S3, Google and compatible servers.
+        "InvalidStorageClass",
+        "InvalidArgument",
+        "InvalidRequest",
+        "NotImplemented",
+        // Azure, for accounts without access tiers.
+        "UnsupportedHeader",
+        "InvalidHeaderValue",
+        "InvalidBlobTier",
+        "BlobAccessTierNotSupportedForAccountType",
+    ];
+    let cause = innermost(error);
+    let code = status_and_body(&cause).and_then(|(_, body)| element(body, "Code"));
+    code.is_some_and(|code| CODES.contains(&code.as_str()))
+}
+
+/// The parts of a response, if the text of a cause has one.
+fn status_and_body(cause: &str) -> Option<(&str, &str)> {
+    let response = cause.strip_prefix("Server returned non-2xx status code: ")?;
+    Some(response.split_once(": ").unwrap_or((response, "")))
+}
+
 const NO_PERMISSION: &str = "the credentials lack a permission";
 const WRONG_REGION: &str = "the bucket is in another region; correct remote.log.storage.region";
 
 /// Only code and message of the body are shown, because its other elements can repeat the token of a session.
-fn of_response(status: &str, body: &str) -> (StoreErrorKind, String) {
+pub(super) fn of_response(status: &str, body: &str) -> (StoreErrorKind, String) {
     let code = element(body, "Code").or_else(|| field(body, &["/error", "/error/status"]));
     let message =
         element(body, "Message").or_else(|| field(body, &["/error_description", "/error/message"]));

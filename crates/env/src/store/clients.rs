@@ -14,8 +14,8 @@ use object_store::{ClientConfigKey, ClientOptions, RetryConfig};
 use rustls::ClientConfig;
 use ureq::http::Uri;
 
+use super::lifecycle::LifecycleClient;
 use super::real::other;
-use super::versioning::VersioningWatch;
 use super::{AwsKey, AzureCredentials, Bucket, Credentials, S3, Service, StoreError, causes};
 use crate::{Disk as _, RealDisk};
 
@@ -46,6 +46,15 @@ macro_rules! clients {
 
 clients!(AmazonS3, MicrosoftAzure, GoogleCloudStorage);
 
+/// The clients of one bucket.
+pub(super) struct Clients {
+    pub objects: Box<dyn Client>,
+    /// Only for S3.
+    pub lifecycle: Option<LifecycleClient>,
+    /// The source of credentials, for messages.
+    pub source: &'static str,
+}
+
 /// The URL of the server of a bucket.
 pub(super) fn server(bucket: &Bucket) -> String {
     bucket.endpoint.clone().unwrap_or_else(|| match &bucket.service {
@@ -65,12 +74,12 @@ fn invalid(error: &object_store::Error) -> StoreError {
     other(causes::one_line(&causes::innermost(error)))
 }
 
-/// The client of a bucket, and the name of its source of credentials. Sends no request.
+/// Sends no request.
 pub(super) fn build(
     bucket: &Bucket,
     tls: Option<Arc<ClientConfig>>,
     variables: Variables<'_>,
-) -> Result<(Box<dyn Client>, &'static str), StoreError> {
+) -> Result<Clients, StoreError> {
     let server = server(bucket);
     if !server.parse::<Uri>().is_ok_and(|url| url.host().is_some_and(|host| !host.is_empty())) {
         return Err(other(format!("the endpoint {server} is not a valid URL")));
@@ -88,18 +97,27 @@ pub(super) fn build(
     let connector = Connector(tls);
     let retry = RetryConfig { max_retries: 0, ..RetryConfig::default() };
 
-    let (built, source): (object_store::Result<Box<dyn Client>>, _) = match &bucket.service {
+    let built = match &bucket.service {
         Service::S3(s3) => {
             let builder = AmazonS3Builder::new()
-                .with_client_options(options)
-                .with_http_connector(connector)
+                .with_client_options(options.clone())
+                .with_http_connector(connector.clone())
                 .with_retry(retry);
             let (builder, source) = with_credentials(
                 with_bucket(builder, &bucket.name, &server, s3),
                 &s3.region,
                 &s3.credentials,
             );
-            (builder.build().map(|client| Box::new(client) as _), source)
+            builder.build().map(|client| {
+                let lifecycle = LifecycleClient {
+                    connector,
+                    options,
+                    bucket_url: s3_bucket_url(&bucket.name, &server, s3),
+                    region: s3.region.clone(),
+                    credentials: Arc::clone(client.credentials()),
+                };
+                Clients { objects: Box::new(client), lifecycle: Some(lifecycle), source }
+            })
         }
         Service::Azure { account, credentials } => {
             let builder = MicrosoftAzureBuilder::new()
@@ -111,7 +129,11 @@ pub(super) fn build(
                 .with_container_name(&bucket.name)
                 .with_endpoint(server);
             let (builder, source) = with_azure_credentials(builder, credentials);
-            (builder.build().map(|client| Box::new(client) as _), source)
+            builder.build().map(|client| Clients {
+                objects: Box::new(client),
+                lifecycle: None,
+                source,
+            })
         }
         Service::Google { key_file } => {
             let builder = GoogleCloudStorageBuilder::new()
@@ -124,12 +146,15 @@ pub(super) fn build(
                 .with_disable_bulk_delete(true);
             let (builder, source) =
                 with_google_credentials(builder, key_file.as_deref(), variables)?;
-            (builder.build().map(|client| Box::new(client) as _), source)
+            builder.build().map(|client| Clients {
+                objects: Box::new(client),
+                lifecycle: None,
+                source,
+            })
         }
     };
 
-    let client = built.map_err(|error| build_failure(&bucket.service, &error))?;
-    Ok((client, source))
+    built.map_err(|error| build_failure(&bucket.service, &error))
 }
 
 /// The error for a client that cannot be built. It names the setting with the credentials, if the library parses them.
@@ -179,17 +204,11 @@ fn options(is_http: bool, variables: Variables<'_>) -> Result<ClientOptions, Sto
 
 /// Creates HTTP clients with the TLS settings of the operator. Those of the library do not accept the certificate of an
 /// authority as that of a server, which is what `openssl req -x509` writes.
-#[derive(Debug)]
-struct Connector(Option<Arc<ClientConfig>>);
+#[derive(Clone, Debug)]
+pub(super) struct Connector(Option<Arc<ClientConfig>>);
 
 impl HttpConnector for Connector {
     fn connect(&self, options: &ClientOptions) -> object_store::Result<HttpClient> {
-        Ok(HttpClient::new(VersioningWatch(self.client(options)?)))
-    }
-}
-
-impl Connector {
-    fn client(&self, options: &ClientOptions) -> object_store::Result<HttpClient> {
         let Some(tls) = &self.0 else { return ReqwestConnector::default().connect(options) };
         let value = |key| options.get_config_value(&key).unwrap_or_default();
         let client = reqwest::Proxy::all(value(ClientConfigKey::ProxyUrl)).and_then(|proxy| {
@@ -210,14 +229,25 @@ impl Connector {
     }
 }
 
+/// Ceph signs the colon after a tenant with its escape.
+fn escaped(bucket_name: &str) -> String {
+    bucket_name.replace(':', "%3A")
+}
+
+fn s3_bucket_url(name: &str, server: &str, s3: &S3) -> String {
+    match s3.is_virtual_hosted {
+        true => server.replacen("://", &format!("://{name}."), 1),
+        false => format!("{}/{}", server.trim_end_matches('/'), escaped(name)),
+    }
+}
+
 fn with_bucket(builder: AmazonS3Builder, name: &str, server: &str, s3: &S3) -> AmazonS3Builder {
     let mut builder = builder
-        // Ceph signs the colon after a tenant with its escape.
-        .with_bucket_name(name.replace(':', "%3A"))
+        .with_bucket_name(escaped(name))
         .with_region(&s3.region)
         .with_virtual_hosted_style_request(s3.is_virtual_hosted)
         .with_endpoint(if s3.is_virtual_hosted {
-            server.replacen("://", &format!("://{name}."), 1)
+            s3_bucket_url(name, server, s3)
         } else {
             server.to_owned()
         })

@@ -6,15 +6,16 @@ use std::sync::Arc;
 
 use bytes::Bytes;
 use chronik_types::Timestamp;
-use object_store::{GetOptions, path::Path};
+use object_store::{GetOptions, ObjectMeta, path::Path};
 use rustls::ClientConfig;
 use tokio::runtime::{Builder, Handle, Runtime};
 use tokio::task::JoinHandle;
 
 use super::{
-    ObjectInfo, ObjectStore, Page, StoreError, StoreErrorKind, StoreFuture, StoreLocation,
+    Lifecycle, ObjectInfo, ObjectStore, Page, StoreError, StoreErrorKind, StoreFuture,
+    StoreLocation,
 };
-use super::{bucket::BucketStore, directory::Directory, versioning::OutlivesDeletion};
+use super::{bucket::BucketStore, directory::Directory};
 
 /// With one thread, downloads would wait for the hash of an upload.
 const THREADS: usize = 2;
@@ -60,20 +61,23 @@ pub(super) async fn read(
     response.bytes().await
 }
 
-/// Describes an object. The response to HEAD would not have the cause of an error.
+/// The properties of an object that is not empty. The response to HEAD would not have the cause of an error.
+pub(super) async fn properties(
+    objects: &dyn object_store::ObjectStore,
+    path: &Path,
+) -> object_store::Result<ObjectMeta> {
+    Ok(objects.get_opts(path, GetOptions::new().with_range(Some(0..1_u64))).await?.meta)
+}
+
 pub(super) async fn describe(
     objects: &dyn object_store::ObjectStore,
     path: &Path,
 ) -> object_store::Result<ObjectInfo> {
-    let response = objects.get_opts(path, GetOptions::new().with_range(Some(0..1_u64))).await?;
+    let properties = properties(objects, path).await?;
 
     // A response without the time gives 0, and so do some tools that copy files.
-    let millis = response.meta.last_modified.timestamp_millis();
-    Ok(ObjectInfo {
-        bytes: response.meta.size,
-        modified: (millis > 0).then_some(Timestamp(millis)),
-        outlives_deletion: response.extensions.get::<OutlivesDeletion>().is_some(),
-    })
+    let millis = properties.last_modified.timestamp_millis();
+    Ok(ObjectInfo { bytes: properties.size, modified: (millis > 0).then_some(Timestamp(millis)) })
 }
 
 struct OnThreads {
@@ -120,6 +124,12 @@ impl ObjectStore for OnThreads {
         self.run(async move { store.put(&name, chunks).await })
     }
 
+    fn put_short_lived<'s>(&'s self, name: &'s str, chunks: Vec<Bytes>) -> StoreFuture<'s, ()> {
+        let store = Arc::clone(&self.store);
+        let name = name.to_owned();
+        self.run(async move { store.put_short_lived(&name, chunks).await })
+    }
+
     fn get<'s>(&'s self, name: &'s str, range: Option<Range<u64>>) -> StoreFuture<'s, Bytes> {
         let store = Arc::clone(&self.store);
         let name = name.to_owned();
@@ -130,6 +140,12 @@ impl ObjectStore for OnThreads {
         let store = Arc::clone(&self.store);
         let name = name.to_owned();
         self.run(async move { store.describe(&name).await })
+    }
+
+    fn lifecycle<'s>(&'s self, name: &'s str) -> StoreFuture<'s, Option<Lifecycle>> {
+        let store = Arc::clone(&self.store);
+        let name = name.to_owned();
+        self.run(async move { store.lifecycle(&name).await })
     }
 
     fn list<'s>(&'s self, folder: &'s str, token: Option<&'s str>) -> StoreFuture<'s, Page> {

@@ -13,12 +13,16 @@ use super::{ObjectInfo, ObjectStore, Page, StoreError, StoreErrorKind, StoreFutu
 use crate::Rng;
 
 const PAGE_NAMES: usize = 5;
+/// The further time of a slow call.
+const SLOW_TIME: Duration = Duration::from_secs(2);
 
 /// The faults of a [`SimStore`]. Rates are probabilities from 0 to 1.
 #[derive(Clone, Debug, Default)]
 pub struct StoreFaults {
     /// The duration of each call. It takes effect after half of that time.
     pub latency: Duration,
+    /// Calls that take 2 s longer.
+    pub slow_rate: f64,
     /// All calls fail with this error.
     pub outage: Option<StoreErrorKind>,
     /// Calls never return, even after the fault has ended.
@@ -125,9 +129,12 @@ impl SimStore {
 
     /// The way of a request to the store.
     async fn arrive(&self) {
-        let StoreFaults { latency, hangs, .. } = self.state.lock().faults;
+        let StoreFaults { latency, hangs, slow_rate, .. } = self.state.lock().faults;
         if hangs {
             std::future::pending::<()>().await;
+        }
+        if slow_rate > 0.0 && self.state.lock().rng.chance(slow_rate) {
+            tokio::time::sleep(SLOW_TIME).await;
         }
         travel(latency).await;
     }
@@ -271,11 +278,8 @@ impl ObjectStore for SimStore {
     fn describe<'s>(&'s self, name: &'s str) -> StoreFuture<'s, ObjectInfo> {
         self.call(move |state| {
             let modified = state.modified.get(name).copied();
-            let info = state.find(name).map(|object| ObjectInfo {
-                bytes: object.len() as u64,
-                modified,
-                outlives_deletion: false,
-            });
+            let info =
+                state.find(name).map(|object| ObjectInfo { bytes: object.len() as u64, modified });
             info.ok_or_else(|| error(StoreErrorKind::NotFound, &format!("{name} is missing")))
         })
     }

@@ -133,8 +133,11 @@ pub async fn describe(
 
     if request.probes && has_store {
         response.probes = probe(tier).await;
-        if response.probes.iter().all(|probe| probe.error.is_none()) {
-            response.kept_folder = verify::kept_folder(tier).await.unwrap_or_default().into();
+        if response.probes.iter().all(|probe| probe.error.is_none())
+            && let Some(fault) = super::lifecycle::check(tier).await
+        {
+            response.kept_folder = fault.folder.into();
+            response.lifecycle_fault = fault.text.into();
         }
     }
     if let Some(cluster) = &request.catalogs_of {

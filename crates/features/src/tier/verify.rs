@@ -6,7 +6,6 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use bytes::Bytes;
-use chronik_core::replication::store_route::topics_for_store;
 use chronik_env::store::{StoreError, StoreErrorKind};
 use chronik_metadata::record::{TierObject, TierPointer};
 use chronik_tier::{Cause, CauseKind, Objects, Trailer};
@@ -187,25 +186,6 @@ async fn read_suspects(tier: &Tier, pointer: &TierPointer) -> Result<(), Cause> 
         }
     }
     Ok(())
-}
-
-/// The folder of the replication objects, if topics use them and the store would keep them after their deletion.
-pub(crate) async fn kept_folder(tier: &Tier) -> Option<String> {
-    let image = tier.core.image();
-    let store = &tier.store;
-    if !store.is_owner(&image) || topics_for_store(&tier.core, &image).next().is_none() {
-        return None;
-    }
-
-    // A lifecycle rule shows only on an object under its prefix. The collector of that folder deletes this one, too.
-    let folder = chronik_tier::names::replication(tier.core.cluster_id);
-    let name = format!("{folder}/probe-{}", tier.core.options.node_id);
-    let describe = async {
-        store.put(&name, vec![Bytes::from_static(PROBE_CONTENT)]).await.ok()?;
-        store.describe(&name).await.ok()?
-    };
-    let info = tokio::time::timeout(PROBE_TIMEOUT, describe).await.ok()??;
-    info.outlives_deletion.then_some(folder)
 }
 
 /// Tries each type of request. A read is not tried after a failed write.

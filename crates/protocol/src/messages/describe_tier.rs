@@ -18,7 +18,8 @@ messages! {
     /// The URL is empty without a store. `newest_catalog_ms` is the time of the newest catalog of this cluster that the
     /// broker has seen in the store, or -1. `restore` is null unless the cluster is the result of one. With a backup,
     /// `not_backed_up` are the topics whose new records it does not get. With `probes`, `kept_folder` is the folder of the
-    /// replication objects if topics use them and the store would keep them after their deletion.
+    /// replication objects if topics use them and the store would keep them after their deletion, or if its lifecycle rules
+    /// have another fault. `lifecycle_fault` is then a sentence that describes the fault.
     struct DescribeTierResponse<'a> {
         throttle_time_ms: i32;
         error_code: i16;
@@ -33,6 +34,7 @@ messages! {
         catalogs: Vec<DescribedCatalog<'a>>;
         not_backed_up: Vec<Cow<'a, str>>, tag 0;
         kept_folder: Cow<'a, str>, tag 1;
+        lifecycle_fault: Cow<'a, str>, tag 2;
     }
 
     /// A fault. The topic is empty and the partition -1 if it concerns the whole broker. Lost records have their offsets.

@@ -214,6 +214,7 @@ fn store_faults(rng: &Rng) -> StoreFaults {
     ];
     StoreFaults {
         latency: Duration::from_millis(1 << rng.below(8)),
+        slow_rate: 0.0,
         outage: outages.get(rng.below(30) as usize).copied(),
         hangs: rng.chance(0.02),
         error_rate: rate(),
