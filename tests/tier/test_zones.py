@@ -1,5 +1,6 @@
 """Replication between racks through the store: its faults, changes of the key, other features, and the deletion of objects."""
 
+import time
 from contextlib import closing, contextmanager
 from random import Random
 
@@ -17,6 +18,11 @@ DIRECT_BYTES = 'chronik_cross_rack_bytes_total{traffic="replication"}'
 DOWNLOADED_BYTES = 'chronik_store_replication_bytes_total{operation="get"}'
 CONSUMED_BYTES = "chronik_topic_consumed_bytes_total"
 PROBLEM = 'chronik_problems{kind="store_replication_failing"'
+PARTLY_DIRECT = 'chronik_problems{kind="store_replication_partly_direct"'
+PRODUCED_BYTES = "chronik_produced_bytes_total"
+HEDGES = "chronik_store_replication_hedges_total"
+# About 2,900 reads.
+SLOW_READS_S = 120
 PLAIN, TRANSACTIONS, COMPACTED = "plain", "transactions", "compacted"
 # A leader with two followers begins to use the store at 0.6 MB/s.
 BYTES_PER_S = 1_000_000
@@ -128,6 +134,43 @@ def test_lasting_failure(shared):
             await_state("the problem", lambda: cluster.metric(PROBLEM), 2 * TIMEOUT_S, every_s=0.5)
         cluster.await_store(load)
         await_state("the end of the problem", lambda: not cluster.metric(PROBLEM), TIMEOUT_S, every_s=0.5)
+
+
+def test_storage_class(shared):
+    cluster, _ = shared
+    classes = cluster.proxy.storage_classes.copy()
+    assert {("/replication/" in path, name) for path, name in classes.items()} == {(True, "STANDARD"), (False, None)}
+
+
+@pytest.mark.long
+@pytest.mark.parametrize("hedging", ["on", "off"])
+def test_slow_reads(tmp_path, hedging):
+    """2 % of the reads take 0.7 s, while each node leads one partition. `-s` shows the figures."""
+    settings = {KEY: "store"} | ({f"{KEY}.hedging.enable": "false"} if hedging == "off" else {})
+    with zone_cluster(tmp_path, settings) as cluster:
+        cluster.proxy.operation_delays_s = {"put": 0.1, "get": 0.03}
+        cluster.run("topic", "create", PLAIN, "-p", 3)
+        with cluster.begin("bench", "produce", PLAIN, "--rate", 3000, "--for", "10m", "--yes") as load:
+            try:
+                await_state("all nodes use the store", lambda: cluster.metric(ACTIVE) == 3, TIMEOUT_S, every_s=0.5)
+                cluster.proxy.slow_reads = 0.02
+                produced, direct, hedges = growth(cluster, [PRODUCED_BYTES, DIRECT_BYTES, HEDGES], SLOW_READS_S)
+            finally:
+                load.kill()
+        is_reported = cluster.metric(PARTLY_DIRECT) > 0
+
+    share = direct / (2 * produced)
+    print(f"{produced / SLOW_READS_S / 1e6:.1f} MB/s, {share:.1%} directly, {hedges:.0f} hedges, notice: {is_reported}")
+    if hedging == "on":
+        assert share <= 0.02 and not is_reported
+    else:
+        assert share > 0.02 and not hedges
+
+
+def growth(cluster, series, seconds):
+    before = [cluster.metric(one) for one in series]
+    time.sleep(seconds)
+    return [cluster.metric(one) - value for one, value in zip(series, before, strict=True)]
 
 
 def test_switching(shared):

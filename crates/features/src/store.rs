@@ -159,6 +159,7 @@ pub struct Store {
     pub(crate) url: String,
     /// The interval of the search for missing objects.
     pub(crate) check_interval: Duration,
+    pub(crate) hedges_replication: bool,
     pub limits: StoreLimits,
     pub clock: Arc<dyn Clock>,
     cluster_id: Uuid,
@@ -187,6 +188,7 @@ impl Store {
             is_open: AtomicBool::new(!options.awaits_table),
             url: options.url,
             check_interval: options.check_interval,
+            hedges_replication: options.hedges_replication,
             limits: options.limits,
             clock: Arc::clone(&core.env.clock),
             cluster_id: core.cluster_id,

@@ -8,6 +8,7 @@
 //! **Not here:** the decisions (`chronik_replication::store`), the streams (`chronik-core`).
 
 mod collector;
+mod hedged;
 mod metrics;
 mod objects;
 mod problems;
@@ -20,7 +21,9 @@ use chronik_core::Core;
 use chronik_core::feature::Feature;
 use chronik_core::problem::{Kind, Problem};
 use chronik_core::replication::store_route::topics_for_store;
+use chronik_replication::store::DirectShare;
 use futures_util::future::BoxFuture;
+use parking_lot::Mutex;
 use prometheus_client::encoding::DescriptorEncoder;
 
 use self::metrics::Metrics;
@@ -36,6 +39,7 @@ pub struct StoreReplication {
     store: Arc<Store>,
     /// `None` without a store.
     objects: Option<Arc<Objects>>,
+    direct_share: Mutex<DirectShare>,
     metrics: Metrics,
 }
 
@@ -50,7 +54,13 @@ impl StoreReplication {
         {
             core.replication.store.open(Arc::clone(objects) as _);
         }
-        Self { core: Arc::clone(core), store: Arc::clone(store), objects, metrics }
+        Self {
+            core: Arc::clone(core),
+            store: Arc::clone(store),
+            objects,
+            direct_share: Mutex::default(),
+            metrics,
+        }
     }
 
     /// Keeps the route open while this cluster owns the store, and opens it again after a failure.
@@ -76,6 +86,14 @@ impl StoreReplication {
             tokio::time::sleep(CHECK_INTERVAL).await;
         }
     }
+
+    async fn measure_direct_share(&self) {
+        loop {
+            tokio::time::sleep(self.store.limits.replication.interval).await;
+            let sent = self.core.replication.store.sent_bytes();
+            self.direct_share.lock().on_measured(sent);
+        }
+    }
 }
 
 impl Feature for StoreReplication {
@@ -85,6 +103,7 @@ impl Feature for StoreReplication {
             let delete_left = || collector::delete_left(&self, objects);
             tokio::join!(
                 self.watch_store(objects),
+                self.measure_direct_share(),
                 collector::delete_own(&self, objects),
                 self.core.once_per_cluster(delete_left, || {}),
             );
@@ -100,6 +119,6 @@ impl Feature for StoreReplication {
     }
 
     fn encode_metrics(&self, encoder: &mut DescriptorEncoder<'_>) -> fmt::Result {
-        self.metrics.encode(encoder, self.core.replication.store.is_active())
+        self.metrics.encode(encoder, &self.core.replication.store)
     }
 }

@@ -11,7 +11,9 @@
 //!
 //! **Not here:** the streams (`chronik-core`), the requests to the store (`chronik-features`).
 
+mod direct_share;
 mod health;
+mod hedging;
 mod layout;
 mod traffic;
 
@@ -20,7 +22,9 @@ use std::ops::Range;
 use bytes::Bytes;
 use chronik_types::{crc32c, crc32c_of_parts};
 
+pub use self::direct_share::{DirectShare, SentBytes};
 pub use self::health::StoreHealth;
+pub use self::hedging::{Hedging, Winner};
 pub use self::layout::{FollowerRange, ObjectLayout, PartitionRecords};
 pub use self::traffic::{StoreTraffic, TrafficLimits};
 use crate::mutations;

@@ -271,6 +271,7 @@ pub(crate) fn features(
         awaits_table: own.is_some_and(|directory| !env.disk.exists(&directory.join("tables"))),
         url: own.map_or(tier.url.clone(), |directory| format!("file://{}", directory.display())),
         check_interval: tier.check_interval,
+        hedges_replication: tier.hedges_replication,
         // Simulations need many objects and lists.
         limits: if cfg!(chronik_sim) { StoreLimits::SMALL } else { StoreLimits::default() },
     };

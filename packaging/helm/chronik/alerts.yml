@@ -484,6 +484,16 @@ groups:
           description: >-
             No record is at risk, but the cloud bills that traffic. `chronik doctor` names the cause.
 
+      - alert: ChronikStoreReplicationPartlyDirect
+        expr: max by (job) (chronik_problems{kind="store_replication_partly_direct"}) > 0
+        for: 1h
+        labels: { severity: warning }
+        annotations:
+          summary: "{{ $labels.job }}: many records cross zones directly instead of through the object store"
+          description: >-
+            No record is at risk, but the cloud bills that traffic. `chronik cluster health` names the share, and the log
+            output of the brokers the slow or failed requests.
+
       - alert: ChronikStoreReplicationUnconfigured
         expr: max by (job) (chronik_problems{kind="store_replication_unconfigured"}) > 0
         for: 6h

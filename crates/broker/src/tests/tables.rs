@@ -45,6 +45,7 @@ impl Test {
             limits: StoreLimits::SMALL,
             backend: Some(Arc::new(store.clone())),
             check_interval: NEVER,
+            hedges_replication: true,
             ..StoreOptions::default()
         };
         let tier = TierOptions {

@@ -59,6 +59,7 @@ impl Test {
             awaits_table: false,
             url: "s3://test".to_owned(),
             check_interval: delay,
+            hedges_replication: true,
         };
         let tier = TierOptions {
             upload_interval: OFTEN,

@@ -130,6 +130,8 @@ broker_table! { OWN;
         "Accepted for compatibility: every record of a produced batch is checked.";
     "cross.rack.replication": String = Some("direct"), OneOf(&["direct", "store"]), ClusterWide,
         "The default of the topic configuration cross.rack.replication. The value store needs remote.log.storage.url and broker.rack.";
+    "cross.rack.replication.hedging.enable": Bool = Some("true"), Any, ReadOnly,
+        "Whether a broker that replicates through the object store repeats a slow upload or download, and uses the first response.";
     "deletion.protection": Bool = Some("false"), Any, ClusterWide,
         "The default of the topic configuration deletion.protection. Set it for the cluster, or in the files of all brokers.";
     "write.caching": String = Some("false"), OneOfIgnoringCase(&["false", "true", "all"]), ClusterWide,

@@ -41,6 +41,8 @@ pub struct Tier {
     pub catalog_interval: Duration,
     /// `remote.log.check.interval.ms`.
     pub check_interval: Duration,
+    /// `cross.rack.replication.hedging.enable`.
+    pub hedges_replication: bool,
     /// `memory.remote.upload.bytes`.
     pub upload_bytes: usize,
     /// `memory.remote.bytes`.
@@ -102,6 +104,7 @@ pub(super) fn resolve(values: &mut Values<'_>, host: &Host<'_>) -> Tier {
         delete_delay: values.millis("remote.log.delete.delay.ms"),
         catalog_interval: values.millis("remote.log.catalog.interval.ms"),
         check_interval: values.millis("remote.log.check.interval.ms"),
+        hedges_replication: values.flag("cross.rack.replication.hedging.enable"),
         upload_bytes: memory_at_most(
             values,
             "memory.remote.upload.bytes",

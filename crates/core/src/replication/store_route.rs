@@ -11,7 +11,7 @@ use bytes::Bytes;
 use chronik_config_keys::{ConfigMap, CrossRackReplication, TopicConfig};
 use chronik_controller::{is_internal, is_managed};
 use chronik_metadata::MetadataImage;
-use chronik_replication::store::{ObjectId, ObjectRange, TrafficLimits};
+use chronik_replication::store::{ObjectId, ObjectRange, SentBytes, TrafficLimits};
 use chronik_types::{BrokerId, Monotonic};
 use futures_util::future::{BoxFuture, join_all};
 use parking_lot::Mutex;
@@ -49,6 +49,7 @@ pub struct StoreRoute {
     /// Set when the broker begins to stop.
     is_closed: AtomicBool,
     last_upload: Mutex<Option<Monotonic>>,
+    sent: Mutex<SentBytes>,
 }
 
 impl StoreRoute {
@@ -68,9 +69,28 @@ impl StoreRoute {
 
     /// Whether this broker, as a leader, sends records through the store now.
     pub fn is_active(&self) -> bool {
-        self.has_enough_traffic.load(Ordering::Relaxed)
-            && !self.is_closed.load(Ordering::Relaxed)
-            && self.is_usable()
+        self.is_wanted() && self.is_usable()
+    }
+
+    /// Whether this broker, as a leader, would use a store that works.
+    fn is_wanted(&self) -> bool {
+        self.has_enough_traffic.load(Ordering::Relaxed) && !self.is_closed.load(Ordering::Relaxed)
+    }
+
+    /// The bytes since the start of this broker.
+    pub fn sent_bytes(&self) -> SentBytes {
+        *self.sent.lock()
+    }
+
+    pub(crate) fn count_sent_through_store(&self, bytes: u64) {
+        self.sent.lock().store += bytes;
+    }
+
+    /// Counts bytes that the store could have carried. With little traffic they do not count, because they save money.
+    pub(crate) fn count_sent_directly(&self, bytes: u64) {
+        if self.is_wanted() {
+            self.sent.lock().direct += bytes;
+        }
     }
 
     /// The start of the latest upload of records.

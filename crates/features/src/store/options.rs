@@ -18,6 +18,8 @@ pub struct StoreOptions {
     pub url: String,
     /// `remote.log.check.interval.ms`.
     pub check_interval: Duration,
+    /// `cross.rack.replication.hedging.enable`.
+    pub hedges_replication: bool,
     /// The sizes of objects, and time limits.
     pub limits: StoreLimits,
 }

@@ -1,4 +1,4 @@
-//! The requests for replication objects. They have short time limits, because the direct route is the better retry.
+//! The requests for replication objects. They have short time limits, after which the records go directly.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -15,6 +15,7 @@ use futures_util::future::BoxFuture;
 use parking_lot::Mutex;
 use tokio::sync::watch;
 
+use super::hedged::HedgedRequests;
 use super::metrics::Metrics;
 use crate::store::{Operation, Store};
 
@@ -37,6 +38,8 @@ pub(super) struct Objects {
     limits: TrafficLimits,
     clock: Arc<dyn Clock>,
     rng: Rng,
+    uploads: HedgedRequests,
+    downloads: HedgedRequests,
 
     state: Mutex<State>,
     /// Derived from `state`; it changes only under its lock.
@@ -83,6 +86,8 @@ impl Objects {
             limits: store.limits.replication,
             clock: Arc::clone(&core.env.clock),
             rng: core.env.rng.fork("replication objects"),
+            uploads: HedgedRequests::new(store, UPLOAD_TIMEOUT, metrics.hedges(Operation::Put)),
+            downloads: HedgedRequests::new(store, DOWNLOAD_TIMEOUT, metrics.hedges(Operation::Get)),
             state: Mutex::default(),
             is_usable: watch::Sender::new(false),
             uploaded: Mutex::default(),
@@ -140,11 +145,13 @@ impl Objects {
     }
 
     pub async fn list(&self, folder: &str, token: Option<&str>) -> Result<Page, RequestError> {
-        self.request(Operation::List, LISTING_TIMEOUT, || self.backend.list(folder, token)).await
+        let listing = self.with_retries(Operation::List, || self.backend.list(folder, token));
+        self.within(Operation::List, LISTING_TIMEOUT, listing).await
     }
 
     pub async fn delete(&self, name: &str) -> Result<(), RequestError> {
-        self.request(Operation::Delete, DELETION_TIMEOUT, || self.backend.delete(name)).await
+        let deletion = self.with_retries(Operation::Delete, || self.backend.delete(name));
+        self.within(Operation::Delete, DELETION_TIMEOUT, deletion).await
     }
 
     fn update(&self, change: impl FnOnce(&mut State)) {
@@ -161,21 +168,28 @@ impl Objects {
     }
 
     async fn put(&self, chunks: Vec<Bytes>) -> Result<ObjectId, String> {
+        let upload = self.uploads.run(|| self.put_new_object(&chunks));
+        let object = self.within(Operation::Put, UPLOAD_TIMEOUT, upload).await?;
+        self.metrics.count_bytes(Operation::Put, chunks.iter().map(Bytes::len).sum());
+        Ok(object)
+    }
+
+    /// A hedge has a name of its own, because a store can delay or refuse concurrent writes of one name.
+    async fn put_new_object(&self, chunks: &[Bytes]) -> Result<ObjectId, StoreError> {
         let object = ObjectId(self.rng.u64());
         let name = self.name(self.node, object);
-        let bytes: usize = chunks.iter().map(Bytes::len).sum();
         self.uploaded.lock().push(name.clone());
 
-        let request = || self.backend.put(&name, chunks.clone());
-        self.request(Operation::Put, UPLOAD_TIMEOUT, request).await?;
-        self.metrics.count_bytes(Operation::Put, bytes);
+        let request = || self.backend.put_short_lived(&name, chunks.to_vec());
+        self.with_retries(Operation::Put, request).await?;
         Ok(object)
     }
 
     async fn get(&self, leader: BrokerId, range: ObjectRange) -> Result<Bytes, String> {
         let name = self.name(leader, range.object);
         let request = || self.backend.get(&name, Some(range.positions()));
-        let payload = self.request(Operation::Get, DOWNLOAD_TIMEOUT, request).await?;
+        let download = self.downloads.run(|| self.with_retries(Operation::Get, request));
+        let payload = self.within(Operation::Get, DOWNLOAD_TIMEOUT, download).await?;
         if !range.matches(&payload) {
             return Err(format!(
                 "{} has returned other bytes than node {leader} has stored in {name}.",
@@ -187,28 +201,33 @@ impl Objects {
     }
 
     /// Makes a request with retries, and counts its attempts.
-    async fn request<'r, T>(
+    async fn with_retries<'r, T>(
+        &self,
+        operation: Operation,
+        request: impl Fn() -> StoreFuture<'r, T>,
+    ) -> Result<T, StoreError> {
+        let mut attempt = 1;
+        loop {
+            let result = request().await;
+            self.metrics.requests(operation, result.is_ok()).inc();
+            let is_temporary = |error: &StoreError| {
+                matches!(error.kind, StoreErrorKind::Throttled | StoreErrorKind::Other)
+            };
+            if attempt == ATTEMPTS || !result.as_ref().is_err_and(is_temporary) {
+                return result;
+            }
+            attempt += 1;
+            tokio::time::sleep(RETRY_DELAY).await;
+        }
+    }
+
+    /// Applies a time limit to all attempts of a request, and describes their failure.
+    async fn within<T>(
         &self,
         operation: Operation,
         timeout: Duration,
-        request: impl Fn() -> StoreFuture<'r, T>,
+        attempts: impl Future<Output = Result<T, StoreError>>,
     ) -> Result<T, RequestError> {
-        let attempts = async {
-            let mut attempt = 1;
-            loop {
-                let result = request().await;
-                self.metrics.requests(operation, result.is_ok()).inc();
-                let is_temporary = |error: &StoreError| {
-                    matches!(error.kind, StoreErrorKind::Throttled | StoreErrorKind::Other)
-                };
-                if attempt == ATTEMPTS || !result.as_ref().is_err_and(is_temporary) {
-                    return result;
-                }
-                attempt += 1;
-                tokio::time::sleep(RETRY_DELAY).await;
-            }
-        };
-
         let response = tokio::time::timeout(timeout, attempts).await;
         let has_timed_out = response.is_err();
         let reason = match response {

@@ -35,12 +35,14 @@ impl Test {
         let store = SimStore::new(1);
         let mut limits = StoreLimits { collection_interval, ..StoreLimits::SMALL };
         limits.replication.start_bytes_per_second = 0;
+        limits.replication.interval = Duration::from_millis(50);
         let store_options = StoreOptions {
             limits,
             backend: Some(Arc::new(store.clone())),
             awaits_table: false,
             url: URL.1.to_owned(),
             check_interval: NEVER,
+            hedges_replication: true,
         };
         let tier = TierOptions {
             upload_interval: OFTEN,
@@ -238,6 +240,48 @@ async fn a_single_error_of_the_store_is_retried() {
     };
     let attempts = async { while !is_retried().await {} };
     tokio::time::timeout(Duration::from_secs(60), attempts).await.expect("a retried upload");
+    test.cluster.stop().await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_slow_request_is_repeated_and_its_records_do_not_go_directly() {
+    let test = Test::in_use().await;
+    test.store.set_faults(StoreFaults { slow_rate: 0.2, ..StoreFaults::default() });
+
+    // A hedge can be slow too, so one write that a hedge has saved is enough.
+    for (nodes, operation) in [([1].as_slice(), "put"), (&[2, 3], "get")] {
+        let series = format!("store_replication_hedge_wins_total{{operation=\"{operation}\"}}");
+        let wins = || nodes.iter().map(|node| test.metric(*node, &series)).sum::<u64>();
+        let is_saved = || async {
+            let before = (wins(), test.direct_bytes());
+            test.write(test.tp, "hedged").await;
+            tokio::time::sleep(OFTEN).await;
+            wins() > before.0 && test.direct_bytes() == before.1
+        };
+        let attempts = async { while !is_saved().await {} };
+        tokio::time::timeout(Duration::from_secs(120), attempts).await.expect(operation);
+    }
+    test.assert_equal_replicas();
+    test.cluster.stop().await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_leader_reports_the_share_that_goes_directly_because_of_its_followers() {
+    let test = Test::in_use().await;
+    let sent =
+        |via| test.metric(1, &format!("store_replication_sent_bytes_total{{via=\"{via}\"}}"));
+    let problems = || test.cluster.broker(1).features.store_replication.measured_problems();
+    assert!(sent("store") > 0);
+
+    // Uploads succeed, so the leader has no failure of its own.
+    let direct = sent("direct");
+    test.store.set_faults(StoreFaults { corruption_rate: 1.0, ..StoreFaults::default() });
+    let is_reported = || problems().iter().any(|one| one.kind == "store_replication_partly_direct");
+    test.write_until("the problem", is_reported).await;
+    assert!(sent("direct") > direct);
+
+    test.store.set_faults(StoreFaults::default());
+    test.write_until("the end of the problem", || problems().is_empty()).await;
     test.cluster.stop().await;
 }
 

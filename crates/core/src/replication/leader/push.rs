@@ -124,6 +124,7 @@ pub(crate) fn live_data(core: &Core, session: &Arc<FollowerSession>) -> Option<M
                 allowance.spend(core, session, fetched.bytes as u64);
                 if route == Route::DirectForNow {
                     core.replication.store.count_eligible(fetched.bytes as u64);
+                    core.replication.store.count_sent_directly(fetched.bytes as u64);
                 }
                 add_records(session, StreamKind::Live, &pending, &partition, fetched, &mut message);
             }
@@ -157,6 +158,12 @@ pub(crate) async fn catch_up_data(core: &Core, session: &Arc<FollowerSession>) -
             Ok(fetched) if fetched.chunks.is_empty() => session.requeue(&pending),
             Ok(fetched) => {
                 allowance.spend(core, session, fetched.bytes as u64);
+                // After a failed download or a slow read, this stream also has records that were meant for the store.
+                let route = Route::to_follower(core, session).of_partition(session, &partition);
+                if route != Route::Direct {
+                    core.replication.store.count_sent_directly(fetched.bytes as u64);
+                }
+
                 let mut message = DataBuilder::default();
                 add_records(
                     session,

@@ -47,10 +47,14 @@ impl UploadingRecords {
         match self.uploaded.await {
             // The checksum is that of this follower's own records, so it would also reveal a wrong layout.
             Ok(object) if session.reads_store() => {
+                core.replication.store.count_sent_through_store(data.payload_bytes());
                 let range = ObjectRange::of(object, self.range.start, &payload);
                 to_follower(&ToFollower::StoredData(data, range), Vec::new())
             }
-            Ok(_) | Err(_) => push::direct_data(core, session, data, payload),
+            Ok(_) | Err(_) => {
+                core.replication.store.count_sent_directly(data.payload_bytes());
+                push::direct_data(core, session, data, payload)
+            }
         }
     }
 }
