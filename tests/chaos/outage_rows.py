@@ -1,6 +1,7 @@
 """The table of outages. A row causes its outage, yields what all tools must say about it, and then ends it."""
 
 import os
+import shutil
 import signal
 import time
 from collections.abc import Callable, Iterator
@@ -129,6 +130,18 @@ def damaged_log(cluster: OutageCluster) -> Steps:
     cluster.run("partition", "repair", "single:0", "--skip", "--yes")
 
 
+def replaced_disk(cluster: OutageCluster) -> Steps:
+    cluster.run("topic", "create", "single", "-p", "1", "-r", "1")
+    cluster.run("partition", "move", "single:0", "--to", "3", "--yes")
+    cluster.run("produce", "single", "lost")
+    cluster.third.kill()
+    shutil.rmtree(cluster.third.disk.path / "data")
+    cluster.third.start()
+    cause = "1 partition may have lost acknowledged records: single-0."
+    yield Outage(cluster.first, cause, "data_loss", "ChronikDataLoss", topic="single")
+    cluster.run("partition", "accept-loss", "--yes")
+
+
 def hanging_transaction(cluster: OutageCluster) -> Steps:
     """A coordinator aborts each transaction in time, so the only coordinator must fail."""
     from confluent_kafka import Producer
@@ -229,6 +242,7 @@ ROWS = {
     ),
     "stalled-disk": Row(stalled_disk),
     "damaged-log": Row(damaged_log),
+    "replaced-disk": Row(replaced_disk),
     "hanging-transaction": Row(
         hanging_transaction,
         {

@@ -1,5 +1,6 @@
 //! `chronik partition`: replicas and leaders of partitions.
 
+mod accept_loss;
 mod dirs;
 mod elect;
 mod list;
@@ -39,6 +40,8 @@ pub enum PartitionCommand {
     Verify(repair::VerifyArgs),
     /// Repair known damage now, or give up records that no replica has
     Repair(repair::RepairArgs),
+    /// Accept that partitions may have lost acknowledged records, which ends the problem data_loss
+    AcceptLoss(accept_loss::AcceptLossArgs),
 }
 
 pub(crate) async fn run(context: &Context, command: &PartitionCommand) -> Result<()> {
@@ -51,6 +54,7 @@ pub(crate) async fn run(context: &Context, command: &PartitionCommand) -> Result
         PartitionCommand::Elect(args) => elect::run(context, args).await,
         PartitionCommand::Verify(args) => repair::verify(context, args).await,
         PartitionCommand::Repair(args) => repair::repair(context, args).await,
+        PartitionCommand::AcceptLoss(args) => accept_loss::run(context, args).await,
     }
 }
 

@@ -19,14 +19,13 @@
 //!   storage remains eligible, and the last member of an in-sync set remains in it even if its broker
 //!   fails. A broker with lossy storage loses both, as after an unclean shutdown in Kafka.
 //!
-//! **Not here:** which brokers are fenced together (`outage`).
-
-use std::collections::BTreeSet;
+//! **Not here:** which brokers are fenced together (`outage`), which partitions may have lost records (`data_loss`).
 
 use chronik_metadata::record::{BrokerIdAndEpoch, Change};
 use chronik_metadata::{MetadataImage, Partition, Topic};
-use chronik_types::{BrokerEpoch, BrokerId, ErrorCode, TopicId};
+use chronik_types::{BrokerEpoch, BrokerId, ErrorCode};
 
+use crate::data_loss::BrokerLoss;
 use crate::error::ApiError;
 use crate::metadata_update::MetadataUpdate;
 use crate::options::Options;
@@ -52,44 +51,28 @@ pub(crate) fn check_epoch(
     }
 }
 
-/// The topics of which a broker may have lost acknowledged records when it stopped.
-#[derive(Clone, Copy, PartialEq, Eq)]
-pub(crate) enum DataLoss<'a> {
-    None,
-    /// After an unclean shutdown: the topics that have `write.caching`, and these, which have had it.
-    WriteCachingTopics(&'a [TopicId]),
-    AllTopics,
-}
-
 /// Ends the leaderships of the earlier incarnation of a broker, and removes it from in-sync sets that
 /// have other members.
 pub(crate) fn end_earlier_incarnation(
     options: &Options,
     update: &mut MetadataUpdate,
     id: BrokerId,
-    losses: DataLoss<'_>,
+    loss: &BrokerLoss,
 ) {
-    let write_caching: BTreeSet<TopicId> = match losses {
-        DataLoss::WriteCachingTopics(reported) => {
-            let image = update.image();
-            let topics = image.topics().filter(|topic| options.has_write_caching(image, topic));
-            topics.map(|topic| topic.id).chain(reported.iter().copied()).collect()
-        }
-        DataLoss::None | DataLoss::AllTopics => BTreeSet::new(),
-    };
-    let is_lossy =
-        |topic: &Topic| losses == DataLoss::AllTopics || write_caching.contains(&topic.id);
     let is_affected = |topic: &Topic, partition: &Partition| {
-        if is_lossy(topic) {
-            is_leader_or_in_sync(partition, id) || partition.elr().contains(&id)
+        if loss.affects(topic) {
+            is_leader_or_in_sync(partition, id)
+                || partition.elr().contains(&id)
+                || loss.is_unaccepted(topic, partition)
         } else {
             is_leader_or_in_sync(partition, id) && partition.replicas.len() > 1
         }
     };
     let is_acceptable = |image: &MetadataImage, replica| replica != id && image.is_active(replica);
     change_partitions(options, update, is_affected, is_acceptable, |topic, change| {
-        let change = change.without(id);
-        if is_lossy(topic) { change.lost_unclean(id) } else { change }
+        let is_unaccepted = loss.is_unaccepted(topic, change.partition);
+        let change = change.without(id).mark_loss_if(is_unaccepted);
+        if loss.affects(topic) { change.lost_unclean(id) } else { change }
     });
 }
 

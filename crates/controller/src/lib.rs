@@ -58,6 +58,7 @@ mod broker_lifecycle;
 mod config_rules;
 mod controller;
 mod cross_rack;
+mod data_loss;
 mod default_min_isr;
 mod default_replicas;
 mod deletions;

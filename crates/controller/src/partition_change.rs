@@ -24,6 +24,7 @@ use chronik_metadata::{
 };
 use chronik_types::{BrokerId, MinIsr, PartitionId};
 
+use crate::data_loss;
 use crate::options::Options;
 use crate::unclean_recovery;
 
@@ -49,6 +50,8 @@ pub(crate) struct TopicRules {
     compares_logs: bool,
     /// Whether a partition remembers its last unclean election.
     records_unclean_epoch: bool,
+    /// Whether a partition remembers a loss until an operator accepts it.
+    records_loss: bool,
 }
 
 impl TopicRules {
@@ -61,6 +64,7 @@ impl TopicRules {
             elr: image.feature(ELR_FEATURE).is_some_and(|level| level > 0),
             compares_logs: unclean_recovery::is_enabled(image),
             records_unclean_epoch: image.feature(RECORD_VERSION) >= Some(RELEASE_14_LEVEL),
+            records_loss: data_loss::is_recorded(image),
         }
     }
 
@@ -105,6 +109,9 @@ pub(crate) struct PartitionChangeBuilder<'a> {
     recovering: bool,
     /// The replicas that may have lost acknowledged records.
     lost_unclean: Vec<BrokerId>,
+    has_unaccepted_loss: bool,
+    /// Whether an operator has requested the election.
+    is_by_operator: bool,
 }
 
 impl<'a> PartitionChangeBuilder<'a> {
@@ -128,11 +135,25 @@ impl<'a> PartitionChangeBuilder<'a> {
             offline: partition.offline_replicas().to_vec(),
             recovering: partition.recovering,
             lost_unclean: Vec::new(),
+            has_unaccepted_loss: partition.has_unaccepted_loss(),
+            is_by_operator: false,
         }
     }
 
     pub(crate) fn election(mut self, election: Election) -> Self {
         self.election = election;
+        self
+    }
+
+    /// An unclean election on request. With it, the operator accepts that the new leader lacks records.
+    pub(crate) fn unclean_election_by_operator(mut self) -> Self {
+        self.is_by_operator = true;
+        self.election(Election::Unclean)
+    }
+
+    /// If `is_lost`, the partition may have lost records that no operator has given up (`data_loss`).
+    pub(crate) fn mark_loss_if(mut self, is_lost: bool) -> Self {
+        self.has_unaccepted_loss |= is_lost && self.rules.records_loss;
         self
     }
 
@@ -221,6 +242,7 @@ impl<'a> PartitionChangeBuilder<'a> {
             self.isr = vec![elected.leader];
             self.recovering = true;
             change.is_unclean = self.rules.records_unclean_epoch;
+            self.has_unaccepted_loss = self.has_loss_after_unclean_election();
             // They lack the records that the new leader acknowledges.
             elr.clear();
         } else if elr.contains(&elected.leader) {
@@ -244,6 +266,9 @@ impl<'a> PartitionChangeBuilder<'a> {
         if self.recovering != partition.recovering {
             change.recovering = Some(self.recovering);
         }
+        if self.has_unaccepted_loss != partition.has_unaccepted_loss() {
+            change.has_unaccepted_loss = Some(self.has_unaccepted_loss);
+        }
         if elr != partition.elr() {
             change.elr = Some(ids(&elr));
         }
@@ -260,6 +285,18 @@ impl<'a> PartitionChangeBuilder<'a> {
             ..PartitionChange::default()
         };
         (change != unchanged).then_some(change)
+    }
+
+    fn has_loss_after_unclean_election(&self) -> bool {
+        if self.is_by_operator {
+            return false;
+        }
+
+        // Without a claim, the loss was marked or chosen when the last one ended, and the best of all logs adds none.
+        let passes_over_claim = data_loss::claims(self.partition).next().is_some();
+        let can_pass_over_logs = self.rules.unclean_election && self.replicas.len() > 1;
+        let adds_loss = passes_over_claim || can_pass_over_logs;
+        self.has_unaccepted_loss || (adds_loss && self.rules.records_loss)
     }
 
     /// Asserts what this builder decides, whatever the stored state or the request was. An assertion about those would

@@ -10,8 +10,8 @@
 //!
 //! **Not here:** the term and the voters (`chronik-raft`).
 
-use chronik_metadata::MetadataImage;
 use chronik_metadata::record::{self, Change, Counters, FeatureLevel, LostNode, QuorumRecovery};
+use chronik_metadata::{BrokerRegistration, MetadataImage};
 use chronik_types::{BrokerId, DirectoryId};
 
 use crate::broker_lifecycle::fence;
@@ -89,6 +89,12 @@ pub fn recover_image(
     incomplete.sort();
     without_replica.sort();
     RecoveredImage { image: update.into_parts().0, incomplete, without_replica, finishes_upgrade }
+}
+
+/// Whether an operator has declared the disk of this registration lost, in any recovery.
+pub(crate) fn is_declared_lost(image: &MetadataImage, broker: &BrokerRegistration) -> bool {
+    let lost = image.quorum_recovery().map_or(&[][..], |recovery| &recovery.lost);
+    lost.iter().any(|node| broker.directories.contains(&DirectoryId::from(node.directory)))
 }
 
 /// Leaves a partition to its surviving replicas, of which it must have at least one. Returns whether one of them

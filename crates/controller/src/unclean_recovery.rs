@@ -13,13 +13,14 @@
 //! **Not here:** the requests for the logs (`chronik-core`), the election (`handlers::elect_leaders`).
 
 use chronik_metadata::{MetadataImage, Partition, StorageHealth};
-use chronik_types::{BrokerId, DirectoryId, LeaderEpoch, Offset, TopicPartition};
+use chronik_types::{BrokerId, LeaderEpoch, Offset, TopicPartition};
 
 use crate::features::{RECORD_VERSION, RECOVERY_LEVEL, RELEASE_14_LEVEL};
 use crate::handlers::BestReplica;
 use crate::mutations;
 use crate::options::Options;
 use crate::partition_change::{TopicRules, has_claim};
+use crate::quorum_recovery::is_declared_lost;
 
 /// The extent of the log of a replica.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -118,12 +119,10 @@ pub fn possible_holders<'i>(
     image: &'i MetadataImage,
     partition: &'i Partition,
 ) -> impl Iterator<Item = BrokerId> + 'i {
-    let lost = image.quorum_recovery().map_or(&[][..], |recovery| &recovery.lost);
-    partition.replicas.iter().copied().filter(move |id| {
-        image.broker(*id).is_some_and(|broker| {
-            !lost.iter().any(|node| broker.directories.contains(&DirectoryId::from(node.directory)))
-        })
-    })
+    let can_return = move |id: &BrokerId| {
+        image.broker(*id).is_some_and(|broker| !is_declared_lost(image, broker))
+    };
+    partition.replicas.iter().copied().filter(can_return)
 }
 
 /// The active replicas that have every acknowledged record, according to the metadata.

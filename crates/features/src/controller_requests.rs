@@ -105,7 +105,7 @@ chronik_core::messages! {
     }
     struct RestoreTopic { 1 = name, 2 = restore, 3 = definition, 4 = pointers, 5 = catalog, 6 = validate_only }
     struct PointerUpdate { 1 = tp, 2 = leader_epoch, 3 = change }
-    enum PointerChange { 1 = Replace(pointer), 2 = Start(offset) }
+    enum PointerChange { 1 = Replace(pointer), 2 = Start(offset), 3 = Gap(offset) }
     struct TierCatalog { 1 = number, 2 = time_ms, 3 = random }
     struct RestoredPartitions {
         1 = name, 2 = topic_id, 3 = configs, 4 = replication_factor, 5 = first, 6 = count,

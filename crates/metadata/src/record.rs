@@ -558,6 +558,9 @@ pub struct Partition {
     /// The leader epoch that began with the last unclean election. From [`crate::RELEASE_14_LEVEL`] on.
     #[prost(int32, optional, tag = "15")]
     pub unclean_epoch: Option<i32>,
+    /// Whether acknowledged records may be lost, and no operator has accepted that. From [`crate::RELEASE_15_LEVEL`] on.
+    #[prost(bool, tag = "16")]
+    pub has_unaccepted_loss: bool,
 }
 
 /// New partitions of one topic. The leader of each is its first in-sync replica.
@@ -629,6 +632,9 @@ pub struct PartitionChange {
     /// Whether the new leader epoch becomes [`Partition::unclean_epoch`].
     #[prost(bool, tag = "14")]
     pub is_unclean: bool,
+    /// See [`Partition::has_unaccepted_loss`].
+    #[prost(bool, optional, tag = "15")]
+    pub has_unaccepted_loss: Option<bool>,
 }
 
 /// A list of brokers, which can be empty.

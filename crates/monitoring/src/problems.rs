@@ -18,6 +18,7 @@ mod balance;
 pub mod blocked_journal;
 mod clocks;
 pub mod diagnosis;
+pub mod durability;
 pub mod kinds;
 pub mod local;
 pub mod partitions;

@@ -59,7 +59,8 @@ fn the_replica_with_the_most_records_leads_instead_of_an_empty_disk() {
     [2, 3].into_iter().for_each(|id| stop(&mut cluster, id));
     replace_disk(&cluster, 3);
     [3, 1, 2].into_iter().for_each(|id| cluster.start_node(id, &ONE_REPLICA));
-    cluster.wait_until_healthy();
+    // No log shows whether node 3 has acknowledged further records alone.
+    cluster.accept_loss("orders-0, orders-1, orders-2");
     assert_eq!(cluster.run("consume orders --all").matches("record-").count(), 6);
 }
 
@@ -129,7 +130,8 @@ fn a_follower_keeps_the_committed_records_that_its_leader_lacks() {
         "events",
         "lacks the committed records at offsets 1 to 1. Node 3 keeps them",
     );
-    cluster.wait_until_healthy();
+    // Node 3 was not in sync, so it can lack later records.
+    cluster.accept_loss("orders-0");
     assert_eq!(cluster.run("consume orders --all -f %s"), "ab");
 }
 
@@ -233,6 +235,7 @@ fn the_election_waits_for_a_replica_that_could_be_better() {
     cluster.wait_for_leaders("orders");
     assert_complete(&cluster);
     cluster.wait_for_output("events", "orders-0 although it can lack acknowledged records");
+    cluster.expect("partition accept-loss orders --dry-run", 0, "orders-0");
 }
 
 #[test]
@@ -240,6 +243,7 @@ fn an_operator_ends_the_wait_with_the_best_running_replica() {
     let cluster = waiting_for_node_1("given-up-replica");
     cluster.run("partition elect --unclean --yes");
     assert_complete(&cluster);
+    cluster.expect("partition accept-loss orders --dry-run", 0, "no loss to accept");
 }
 
 #[test]

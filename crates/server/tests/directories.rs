@@ -61,6 +61,12 @@ impl Machine {
     }
 
     #[track_caller]
+    fn has_unaccepted_loss(&self, dirs: &str) {
+        let health = self.start(dirs, &[]).shell("chronik cluster health", &self.0.0);
+        assert!(health.text.contains("may have lost acknowledged records: orders-0"), "{health:?}");
+    }
+
+    #[track_caller]
     fn shell(&self, command: &str) -> String {
         let output = Command::new("sh").args(["-ec", command]).current_dir(&self.0.0).output();
         let output = output.unwrap();
@@ -252,6 +258,7 @@ fn a_volume_is_offline_without_its_journal_and_lossy_as_an_earlier_copy() {
     assert_eq!(machine.leader_epochs("a,b"), epochs);
     machine.shell("rm -r b; mv earlier b");
     assert_ne!(machine.leader_epochs("a,b"), epochs);
+    machine.has_unaccepted_loss("a,b");
 }
 
 #[test]
@@ -290,6 +297,7 @@ fn a_crash_with_write_caching_is_a_possible_loss_after_the_setting_is_removed() 
     wait_for_text("cached-topics", "topic=", cached);
     drop(node);
     assert_eq!(machine.leader_epochs("a"), [2]);
+    machine.has_unaccepted_loss("a");
 }
 
 #[test]
@@ -440,7 +448,7 @@ fn a_disk_returns_after_a_start_without_it() {
     fs::rename(&mount, &disk).unwrap();
     cluster.start_node(3, &[]);
     cluster.wait_for_log(3, "connected to a leader");
-    cluster.wait_until_healthy();
+    cluster.accept_loss("orders-0");
     cluster.kill(3);
     fs::remove_dir_all(&mount).unwrap();
     fs::rename(&disk, &mount).unwrap();
@@ -450,7 +458,8 @@ fn a_disk_returns_after_a_start_without_it() {
     let remedy = log.split(' ').find(|word| word.starts_with("log.dirs.lost=")).unwrap();
     cluster.kill(3);
     cluster.start_node(3, &[remedy]);
-    cluster.wait_until_healthy();
+    // The empty directory can have had records.
+    cluster.accept_loss("orders-0");
     cluster.expect("consume orders --all", 0, "only-copy");
 }
 

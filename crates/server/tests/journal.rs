@@ -334,7 +334,8 @@ fn the_only_complete_replica_drops_nothing_without_a_choice() {
 
     cluster.start_node(2, &[]);
     cluster.start_node(3, &[]);
-    cluster.wait_until_healthy();
+    // The skip could not show which log the election would keep.
+    cluster.accept_loss("orders-0");
     assert!(cluster.run("consume orders --all").contains("fourth-order"));
 }
 
@@ -381,6 +382,7 @@ fn an_incomplete_copy_of_the_journal_is_refused_and_its_skip_keeps_the_segments(
         cluster.start_node(1, &["min.insync.replicas=1"]);
         cluster.wait_until_ready(1);
         assert_eq!(cluster.run("consume orders --all -f %s,"), "first,second,third,");
+        cluster.expect("partition accept-loss --dry-run", 0, "no loss to accept");
     }
 }
 

@@ -22,6 +22,7 @@ mod connector_remedies;
 mod console;
 mod console_changes;
 mod containers;
+mod data_loss;
 mod default_replicas;
 mod detours;
 mod dev;

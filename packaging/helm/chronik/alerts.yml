@@ -84,6 +84,14 @@ groups:
           description: >-
             `chronik cluster health` names the nodes. Choose the log to keep with `chronik partition elect --unclean --leader NODE`.
 
+      - alert: ChronikDataLoss
+        expr: max by (job) (chronik_problems{kind="data_loss"}) > 0
+        labels: { severity: critical }
+        annotations:
+          summary: "{{ $labels.job }}: partitions may have lost acknowledged records"
+          description: >-
+            `chronik cluster health` names them. Produce the missing records again, and run `chronik partition accept-loss`.
+
       - alert: ChronikWritesRejected
         expr: max by (job) (chronik_problems{kind="below_min_isr"}) > 0
         for: 1m

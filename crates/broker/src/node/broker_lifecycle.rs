@@ -160,7 +160,7 @@ impl Lifecycle {
                 Ok(Response::RegisterBroker(Ok(epoch))) => {
                     self.controller.set_broker_epoch(Some(epoch));
                     let (incarnations, env) = (Arc::clone(&self.incarnations), self.env.clone());
-                    let write = move || incarnations.lock().registered(&env);
+                    let write = move || incarnations.lock().forget_earlier(&env);
                     let written = chronik_env::blocking(write).await;
                     written.map_err(|e| RegistrationError::Incarnations(e.to_string()))?;
                     return Ok(epoch);

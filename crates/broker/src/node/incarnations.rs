@@ -6,7 +6,8 @@
 //! **Invariants**
 //! - An incarnation is on disk before it is registered. Otherwise, after a crash in between, the disk would
 //!   look replaced.
-//! - Earlier incarnations are removed only after the current one is registered.
+//! - Earlier incarnations are removed only after the current one is registered, or if a volume is an earlier copy.
+//!   So a disk that has the registered incarnation lacks synced records only by the command of an operator.
 
 use std::io;
 use std::path::{Path, PathBuf};
@@ -62,11 +63,12 @@ impl Incarnations {
         self.earlier.len() > 1
     }
 
-    /// Removes the earlier incarnations, because the controller has registered the current one.
+    /// Removes the earlier incarnations: the controller has registered the current one, or the volumes do not have all
+    /// that the earlier ones have written.
     ///
     /// # Errors
     /// When the file cannot be written.
-    pub fn registered(&mut self, env: &Env) -> io::Result<()> {
+    pub fn forget_earlier(&mut self, env: &Env) -> io::Result<()> {
         self.earlier.clear();
         env.disk.write_atomically(&self.path, &format(&[self.current]))
     }
@@ -112,7 +114,7 @@ mod tests {
         assert_eq!(second.earlier(), [first.current()]);
         let third = begin(&env);
         assert_eq!(third.earlier(), [first.current(), second.current()]);
-        second.registered(&env).expect("written");
+        second.forget_earlier(&env).expect("written");
         assert_eq!(begin(&env).earlier(), [second.current()]);
     }
 

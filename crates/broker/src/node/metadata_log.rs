@@ -205,7 +205,10 @@ fn changed_fields(change: &PartitionChange) -> String {
         .into_iter()
         .filter_map(|(name, brokers)| Some(format!("{name} {}", list(&brokers.as_ref()?.ids))));
     let epoch = change.leader_epoch.map(|epoch| format!("leader epoch {epoch}"));
-    leader.into_iter().chain(epoch).chain(lists).collect::<Vec<_>>().join("; ")
+    let loss = change.has_unaccepted_loss.map(|has_loss| {
+        if has_loss { "records may be lost" } else { "the loss is accepted" }.to_owned()
+    });
+    leader.into_iter().chain(epoch).chain(lists).chain(loss).collect::<Vec<_>>().join("; ")
 }
 
 fn list(brokers: &[impl ToString]) -> String {

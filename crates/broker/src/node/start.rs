@@ -274,6 +274,7 @@ impl Starting {
                 directories,
                 stopped.clone(),
                 &mut report,
+                &mut self.incarnations,
             )
             .await;
             let mut volumes = volumes.inspect_err(|_| storage.shutdown())?;

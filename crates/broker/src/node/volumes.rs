@@ -29,6 +29,7 @@ use tokio::sync::watch;
 use crate::mutations;
 use crate::node::background;
 use crate::node::identity::{DataDirectories, IdentityError};
+use crate::node::incarnations::Incarnations;
 use crate::node::start::StartError;
 
 /// The node starts without a volume whose journal takes longer for a write.
@@ -44,6 +45,8 @@ pub(super) struct Volumes {
     /// With `journal.dir`, directories keep sharing that journal.
     separates: bool,
     list: VolumeList,
+    /// Whether an open volume, or the primary one, is an earlier copy of itself.
+    has_earlier_copy: bool,
     stopped: watch::Receiver<bool>,
 }
 
@@ -55,6 +58,7 @@ impl Volumes {
         (directories, has_level): (&DataDirectories, bool),
         stopped: watch::Receiver<bool>,
         report: &mut RecoveryReport,
+        incarnations: &mut Incarnations,
     ) -> Result<Self, StartError> {
         let mut all =
             directories.paths.iter().cloned().zip(directories.directories.iter().copied());
@@ -62,10 +66,22 @@ impl Volumes {
         let mut list = VolumeList::read(&*env.disk, &primary).map_err(StartError::Volumes)?;
         list.0.retain(|id, _| directories.directories.contains(id));
         let separates = directories.journal_dir.is_none();
-        let mut this =
-            Self { env, storage, primary, others: all.collect(), separates, list, stopped };
+        let mut this = Self {
+            env,
+            storage,
+            primary,
+            others: all.collect(),
+            separates,
+            list,
+            has_earlier_copy: false,
+            stopped,
+        };
 
         let missing = this.open_others(directories, has_level, report).await?;
+        if this.has_earlier_copy {
+            // No operator has chosen this loss. After `record_start`, no later start could detect it.
+            incarnations.forget_earlier(&this.env).map_err(StartError::Incarnations)?;
+        }
         if !this.separates && this.storage.volumes().len() > 1 {
             tracing::warn!(
                 "journal.dir does not apply to the data directories that have a journal of their \
@@ -82,7 +98,7 @@ impl Volumes {
     /// Opens all volumes except the primary one, and returns those without which the node starts. With `has_level`,
     /// directories that share the primary journal get their own first.
     async fn open_others(
-        &self,
+        &mut self,
         directories: &DataDirectories,
         has_level: bool,
         report: &mut RecoveryReport,
@@ -193,7 +209,7 @@ impl Volumes {
     }
 
     fn open_one(
-        &self,
+        &mut self,
         dir: &Path,
         id: DirectoryId,
         total: &mut RecoveryReport,
@@ -203,7 +219,8 @@ impl Volumes {
         let known = self.list.0.get(&id).map_or(0, |known| known.generation);
         let is_current = volume_generations::is_current(disk, dir, known)
             .map_err(|source| IdentityError::Io { path: journal.clone(), source })?;
-        if disk.exists(&journal) && !is_current {
+        let is_earlier_copy = disk.exists(&journal) && !is_current;
+        if is_earlier_copy {
             tracing::warn!(
                 ?dir,
                 "this data directory or the primary one is an earlier copy; logs can lack records"
@@ -215,6 +232,7 @@ impl Volumes {
         tokio::spawn(until(self.stopped.clone(), chronik_env::wake_through_io(completions.run())));
         background::spawn_flush(&volume, &self.stopped);
 
+        self.has_earlier_copy |= is_earlier_copy;
         total.clean &= report.clean;
         total.lossy |= report.lossy;
         total.replayed_bytes += report.replayed_bytes;

@@ -151,15 +151,18 @@ pub(super) fn describe(request: &Request, image: &MetadataImage) -> Option<Chang
             Change::new("unregister broker", [broker]).without_event()
         }
         Request::ElectLeaders(change) => {
-            let verb = match change.election {
-                ElectionType::Preferred => "elect leaders of",
-                ElectionType::Unclean => "elect leaders uncleanly of",
+            let (verb, action) = match change.election {
+                ElectionType::Preferred => ("elect leaders of", "elect leaders"),
+                ElectionType::Unclean | ElectionType::Recovery => {
+                    ("elect leaders uncleanly of", "elect leaders")
+                }
+                ElectionType::AcceptLoss => ("accept the loss of records in", "accept loss"),
             };
             let election = match &change.partitions {
                 Some(topics) => Change::new(verb, topics.iter().map(|(name, _)| name)),
                 None => Change::new(verb, ["all topics"]),
             };
-            election.with_action("elect leaders")
+            election.with_action(action)
         }
         Request::AlterPartitionReassignments(change) => {
             let moves = change.partitions.iter().map(|one| match &one.replicas {

@@ -205,6 +205,7 @@ fn all(g: impl Fn() -> Samples, version: u32) -> Vec<Sample> {
         let request = Request::BrokerHeartbeat(BrokerHeartbeat { file: Some(file), ..heartbeat() });
         let request = ForwardedRequest { timeout_ms: 1500, acls: None, request };
         all.push(sample(kind::FORWARD, "file settings", &request, version));
+        all.extend(loss_samples(version));
     }
     for n in 0..REQUESTS {
         let request = samples::request(n, &mut g());
@@ -626,6 +627,33 @@ fn incomplete_leader_samples(version: u32) -> [Sample; 3] {
         sample(kind::LOG_EXTENTS, "high watermark", &Ok::<_, ErrorCode>(extents), version),
         sample(kind::FORWARD, "ReportIncompleteLeader", &request, version),
         sample(kind::FORWARDED, "ReportIncompleteLeader", &response, version),
+    ]
+}
+
+fn loss_samples(version: u32) -> [Sample; 3] {
+    use chronik_controller::{
+        AlterTier, ElectLeaders, ElectionType, PointerChange, PointerUpdate, TierChange,
+    };
+    use chronik_types::{LeaderEpoch, TopicId, TopicPartition, Uuid};
+
+    let forward = |name: &str, request| {
+        let request = ForwardedRequest { timeout_ms: 1500, acls: None, request };
+        sample(kind::FORWARD, name, &request, version)
+    };
+    let elect = |election| {
+        Request::ElectLeaders(ElectLeaders { election, partitions: None, best: Vec::new() })
+    };
+    let gap = PointerUpdate {
+        tp: TopicPartition { topic_id: TopicId(Uuid([7; 16])), partition: 3 },
+        leader_epoch: LeaderEpoch(4),
+        change: PointerChange::Gap(Offset(5)),
+    };
+    let change = TierChange::Pointers(vec![gap]);
+    let gap = AlterTier { broker_id: BrokerId(1), broker_epoch: BrokerEpoch(300), change };
+    [
+        forward("ElectLeaders Recovery", elect(ElectionType::Recovery)),
+        forward("ElectLeaders AcceptLoss", elect(ElectionType::AcceptLoss)),
+        forward("AlterTier Gap", Request::AlterTier(gap)),
     ]
 }
 

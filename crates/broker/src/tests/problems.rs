@@ -57,6 +57,7 @@ fn list(
         image,
         is_in_sync: partitions::are_in_sync(image),
         uneven: None,
+        durability: &[],
         min_isr: DefaultMinIsr::new(image, observer, &ConfigMap::new()),
     })
 }

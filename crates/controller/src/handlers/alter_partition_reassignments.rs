@@ -144,11 +144,15 @@ impl Reassignment<'_> {
         let was_there = |replica: &&BrokerId| !partition.adding_replicas().contains(*replica);
         let replicas: Vec<_> = partition.replicas.iter().filter(was_there).copied().collect();
         let mut isr: Vec<_> = partition.isr.iter().filter(was_there).copied().collect();
+        let mut is_lossy = false;
         if isr.is_empty() {
             let rules = TopicRules::of(self.options, self.image, self.topic);
             match replicas.first() {
                 Some(_) if rules.unclean_election && rules.compares_logs_of(&replicas) => {}
-                Some(first) if rules.unclean_election => isr.push(*first),
+                Some(first) if rules.unclean_election => {
+                    isr.push(*first);
+                    is_lossy = !partition.elr().contains(first);
+                }
                 _ => {
                     let message = format!(
                         "Unable to revert partition assignment for {}:{} because it would require \
@@ -159,7 +163,9 @@ impl Reassignment<'_> {
                 }
             }
         }
-        Ok(self.change(|change| change.isr(isr).replicas(replicas, Vec::new(), Vec::new())))
+        Ok(self.change(|change| {
+            change.isr(isr).replicas(replicas, Vec::new(), Vec::new()).mark_loss_if(is_lossy)
+        }))
     }
 
     fn change(

@@ -25,6 +25,7 @@ pub use self::restore::{RestoredPartitions, check_empty, restored_shards};
 pub use self::topic_restore::RestoreTopic;
 use super::alter_mirror::TopicCreation;
 use crate::broker_lifecycle::check_epoch;
+use crate::data_loss;
 use crate::deletions::{self, Author, check_undo_level};
 use crate::error::ApiError;
 use crate::metadata_update::MetadataUpdate;
@@ -98,6 +99,9 @@ pub enum PointerChange {
     Replace(Box<TierPointer>),
     /// Advances the log start offset of a tiered partition, whatever its generation.
     Start(Offset),
+    /// The log of the leader begins at this offset, after the end of the tier. The records between them are lost. Sent
+    /// from [`crate::RELEASE_15_LEVEL`] on.
+    Gap(Offset),
 }
 
 pub(super) fn handle(
@@ -114,8 +118,7 @@ pub(super) fn handle(
     match request.change {
         TierChange::Pointers(updates) => {
             for pointer_update in updates {
-                let changed = changed_pointer(update.image(), request.broker_id, pointer_update);
-                update.push_all(changed.map(Box::new).map(Change::TierPointer));
+                update_pointer(update, request.broker_id, pointer_update);
             }
         }
         TierChange::Catalog(new) if new.number == catalog::next_number(update.image()) => {
@@ -171,20 +174,33 @@ fn change_state(update: &mut MetadataUpdate, change: impl FnOnce(&mut TierState)
     }
 }
 
-/// The new pointer; `None` if the update is outdated or not allowed.
-fn changed_pointer(
-    image: &MetadataImage,
-    sender: BrokerId,
-    update: PointerUpdate,
-) -> Option<TierPointer> {
-    let PointerUpdate { tp, leader_epoch, change } = update;
-    let state = image.partition(tp)?;
+fn update_pointer(update: &mut MetadataUpdate, sender: BrokerId, pointer_update: PointerUpdate) {
+    let PointerUpdate { tp, leader_epoch, change } = pointer_update;
+    let image = update.image();
+    let Some(state) = image.partition(tp) else { return };
     if (state.leader, state.leader_epoch) != (sender, leader_epoch)
         && !mutations::accept_pointer_of_old_leader()
     {
-        return None;
+        return;
     }
 
+    if let PointerChange::Gap(local_start) = change {
+        // DeleteRecords can have advanced the tier meanwhile, and deleted offsets are no gap.
+        let tier = image.pointer(tp).filter(|pointer| pointer.kind() == TierKind::Tiered);
+        if tier.is_some_and(|tier| tier.end < local_start.0) {
+            data_loss::report(update, tp);
+        }
+    } else if let Some(changed) = changed_pointer(image, tp, change) {
+        update.push(Change::TierPointer(Box::new(changed)));
+    }
+}
+
+/// The new pointer; `None` if the change is outdated or not allowed.
+fn changed_pointer(
+    image: &MetadataImage,
+    tp: TopicPartition,
+    change: PointerChange,
+) -> Option<TierPointer> {
     let old = image.pointer(tp);
     let generation = old.map_or(0, |old| old.generation).checked_add(1)?;
     let tier = old.filter(|old| old.kind() == TierKind::Tiered);
@@ -201,6 +217,7 @@ fn changed_pointer(
                 None => *new,
             }
         }
+        PointerChange::Gap(_) => return None,
         PointerChange::Start(start) => match tier {
             Some(old) if start.0 <= old.log_start => return None,
             Some(old) if start.0 < old.end => with_start(old, start.0),

@@ -1,10 +1,11 @@
-//! ElectLeaders: preferred and unclean leader elections on request.
+//! ElectLeaders: preferred and unclean leader elections on request, and the acceptance of a loss.
 
 use std::collections::BTreeMap;
 
 use chronik_metadata::record::Change;
 use chronik_types::{BrokerEpoch, BrokerId, ErrorCode, LeaderEpoch, PartitionId, TopicPartition};
 
+use crate::data_loss;
 use crate::error::ApiError;
 use crate::metadata_update::MetadataUpdate;
 use crate::options::Options;
@@ -16,8 +17,13 @@ use crate::slow_disks::exclusion::is_excluded;
 pub enum ElectionType {
     /// Elects the preferred leader if it is in sync.
     Preferred,
-    /// Elects a replica that is not in sync; records can be lost.
+    /// Elects a replica that is not in sync. The operator accepts that records are lost.
     Unclean,
+    /// As `Unclean`, but by [`crate::unclean_recovery`], which accepts no loss. The leader of the quorum sends it to
+    /// itself.
+    Recovery,
+    /// Keeps the leader, and accepts that the partition may have lost acknowledged records.
+    AcceptLoss,
 }
 
 /// Elects leaders of partitions.
@@ -104,13 +110,19 @@ fn elect(
         .partitions
         .get(number)
         .ok_or_else(|| unknown(format!("No such partition as {name}-{number}")))?;
+    let tp = TopicPartition { topic_id: topic.id, partition: number };
+    if election == ElectionType::AcceptLoss {
+        return accept_loss(update, tp);
+    }
+
+    let is_preferred = election == ElectionType::Preferred;
     if partition.has_leader() && image.active_leader(partition).is_none() {
         // Its only replica is down, and keeps the leadership for its return.
-        return Err(no_candidate(election));
+        return Err(no_candidate(is_preferred));
     }
-    let is_not_needed = match election {
-        ElectionType::Preferred => partition.leader == partition.preferred_leader(),
-        ElectionType::Unclean => partition.has_leader(),
+    let is_not_needed = match is_preferred {
+        true => partition.leader == partition.preferred_leader(),
+        false => partition.has_leader(),
     };
     if is_not_needed {
         let message = "Leader election not needed for topic partition.";
@@ -118,15 +130,12 @@ fn elect(
     }
     let preferred = partition.preferred_leader();
     // A slow leader is better than none.
-    if election == ElectionType::Preferred
-        && partition.has_leader()
-        && is_excluded(image, preferred)
-    {
+    if is_preferred && partition.has_leader() && is_excluded(image, preferred) {
         let message =
             format!("The preferred leader, node {preferred}, is excluded for its slow disk.");
         return Err(ApiError::new(ErrorCode::PreferredLeaderNotAvailable, message));
     }
-    let best = best.get(&TopicPartition { topic_id: topic.id, partition: number });
+    let best = best.get(&tp);
     let is_acceptable = |replica| {
         // After an election or a restart, the log can be another one.
         let is_best = |best: &&BestReplica| {
@@ -141,21 +150,29 @@ fn elect(
     let complete = best.filter(|best| best.is_complete && is_acceptable(best.broker_id));
     let change = match (election, complete) {
         (ElectionType::Preferred, _) => change.election(Election::Preferred),
-        (ElectionType::Unclean, None) => change.election(Election::Unclean),
-        (ElectionType::Unclean, Some(best)) => change.isr(vec![best.broker_id]),
+        (_, Some(best)) => change.isr(vec![best.broker_id]),
+        (ElectionType::Unclean, None) => change.unclean_election_by_operator(),
+        (_, None) => change.election(Election::Unclean),
     };
-    let change = change.build(topic, number).ok_or_else(|| no_candidate(election))?;
+    let change = change.build(topic, number).ok_or_else(|| no_candidate(is_preferred))?;
     update.push(Change::PartitionChange(change));
     Ok(())
 }
 
-fn no_candidate(election: ElectionType) -> ApiError {
-    match election {
-        ElectionType::Preferred => ApiError::new(
+fn accept_loss(update: &mut MetadataUpdate, tp: TopicPartition) -> Result<(), ApiError> {
+    if data_loss::accept(update, tp) {
+        return Ok(());
+    }
+    Err(ApiError::new(ErrorCode::ElectionNotNeeded, "The partition has no loss to accept."))
+}
+
+fn no_candidate(is_preferred: bool) -> ApiError {
+    match is_preferred {
+        true => ApiError::new(
             ErrorCode::PreferredLeaderNotAvailable,
             "The preferred leader was not available.",
         ),
-        ElectionType::Unclean => ApiError::new(
+        false => ApiError::new(
             ErrorCode::EligibleLeadersNotAvailable,
             "Eligible topic partition leaders are not available.",
         ),

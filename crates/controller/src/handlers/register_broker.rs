@@ -8,12 +8,14 @@ use chronik_metadata::{
 use chronik_types::{BrokerEpoch, BrokerId, DirectoryId, ErrorCode, Monotonic, TopicId, Uuid};
 
 use crate::auto_rebalance;
-use crate::broker_lifecycle::{DataLoss, end_earlier_incarnation, fence};
+use crate::broker_lifecycle::{end_earlier_incarnation, fence};
+use crate::data_loss::{BrokerLoss, StorageLoss};
 use crate::error::ApiError;
 use crate::metadata_update::MetadataUpdate;
 use crate::mutations;
 use crate::options::Options;
 use crate::outage;
+use crate::quorum_recovery::is_declared_lost;
 use crate::sessions::{Ending, Sessions};
 
 /// Registration of a broker at its start.
@@ -39,7 +41,7 @@ pub struct RegisterBroker {
     /// confirmed. A disk that was replaced or restored from a backup does not have the registered
     /// incarnation.
     pub earlier_incarnations: Vec<Uuid>,
-    /// The result of its recovery.
+    /// The result of its recovery. A disk with the registered incarnation is lossy only by the command of an operator.
     pub storage: StorageHealth,
     /// Whether the earlier incarnation shut down cleanly. Otherwise replicas of topics with
     /// `write.caching` can lack acknowledged records.
@@ -104,9 +106,8 @@ pub(super) fn handle(
                                manager expires the broker's session.";
                 return Err(ApiError::new(ErrorCode::DuplicateBrokerRegistration, message));
             }
-            let intact = same_disk
-                && request.earlier_incarnations.contains(&existing.incarnation)
-                && request.storage == StorageHealth::Intact;
+            let has_incarnation = request.earlier_incarnations.contains(&existing.incarnation);
+            let intact = same_disk && has_incarnation && request.storage == StorageHealth::Intact;
             if intact || mutations::keep_isr_without_data() {
                 registration.storage = StorageHealth::Intact;
             }
@@ -114,17 +115,19 @@ pub(super) fn handle(
                 keep_claims(options, sessions, update, now, id)?;
             }
             if !mutations::keep_epochs_after_restart() {
-                let losses = match registration.storage {
-                    StorageHealth::Lossy => DataLoss::AllTopics,
-                    StorageHealth::Intact if request.clean_shutdown => DataLoss::None,
-                    StorageHealth::Intact => DataLoss::WriteCachingTopics(&request.cached_topics),
-                };
-                end_earlier_incarnation(options, update, id, losses);
+                let image = update.image();
+                let storage = storage_loss(image, &existing, registration.storage, has_incarnation);
+                let mut loss = BrokerLoss::new(id, storage);
+                if !request.clean_shutdown {
+                    loss.add_crash(options, image, &request.cached_topics);
+                }
+                end_earlier_incarnation(options, update, id, &loss);
             }
             sessions.remove(id);
         }
         None => {
-            end_earlier_incarnation(options, update, id, DataLoss::AllTopics);
+            let loss = BrokerLoss::new(id, StorageLoss::Unexpected);
+            end_earlier_incarnation(options, update, id, &loss);
         }
     }
     let epoch = registration.epoch;
@@ -134,6 +137,22 @@ pub(super) fn handle(
     }
     sessions.touch(id, epoch, now);
     Ok(epoch)
+}
+
+/// The cause of the state of a restarted broker. `has_incarnation`: whether its disk has the `existing` registration.
+fn storage_loss(
+    image: &MetadataImage,
+    existing: &BrokerRegistration,
+    health: StorageHealth,
+    has_incarnation: bool,
+) -> StorageLoss {
+    match health {
+        StorageHealth::Intact => StorageLoss::None,
+        StorageHealth::Lossy if is_declared_lost(image, existing) => StorageLoss::DeclaredLost,
+        // A node starts with a damaged journal, or without one of its directories, only after a command.
+        StorageHealth::Lossy if has_incarnation => StorageLoss::GivenUp,
+        StorageHealth::Lossy => StorageLoss::Unexpected,
+    }
 }
 
 /// Fences a restarted broker together with those that have failed with it, so that it keeps its claims.

@@ -8,6 +8,7 @@ use chronik_metadata::record::Change;
 use chronik_types::{BrokerEpoch, BrokerId, ErrorCode, LeaderEpoch, TopicPartition};
 
 use crate::broker_lifecycle::check_epoch;
+use crate::data_loss;
 use crate::error::ApiError;
 use crate::features::{RELEASE_14_LEVEL, check_level};
 use crate::metadata_update::MetadataUpdate;
@@ -48,9 +49,12 @@ pub(super) fn handle(
         return Ok(());
     }
 
+    // A follower that was in sync or eligible has all committed records, and the election keeps them.
+    let is_complete = data_loss::claims(partition).any(|replica| replica == request.broker_id);
     let rules = TopicRules::of(options, &image, topic);
     let builder = PartitionChangeBuilder::new(partition, rules, &|_| false);
-    if let Some(change) = builder.without_claims().build(topic, tp.partition) {
+    let builder = builder.without_claims().mark_loss_if(!is_complete);
+    if let Some(change) = builder.build(topic, tp.partition) {
         update.push(Change::PartitionChange(change));
     }
     Ok(())

@@ -4,7 +4,8 @@ use chronik_metadata::MetadataImage;
 use chronik_metadata::record::{BrokerIdAndEpoch, Change};
 use chronik_types::{BrokerId, ErrorCode};
 
-use crate::broker_lifecycle::{DataLoss, end_earlier_incarnation};
+use crate::broker_lifecycle::end_earlier_incarnation;
+use crate::data_loss::{BrokerLoss, StorageLoss};
 use crate::error::ApiError;
 use crate::metadata_update::MetadataUpdate;
 use crate::options::Options;
@@ -24,7 +25,7 @@ pub(super) fn handle(
         ));
     };
     check_other_replicas(update.image(), id)?;
-    end_earlier_incarnation(options, update, id, DataLoss::AllTopics);
+    end_earlier_incarnation(options, update, id, &BrokerLoss::new(id, StorageLoss::DeclaredLost));
     let event = BrokerIdAndEpoch { broker_id: id.0, broker_epoch: broker.epoch.0 };
     update.push(Change::UnregisterBroker(event));
     sessions.remove(id);

@@ -56,6 +56,7 @@ fn run(
         elr: scenario.elr_on,
         compares_logs: false,
         records_unclean_epoch: false,
+        records_loss: false,
     };
     let alive = |replica: BrokerId| scenario.alive.contains(&replica.0);
     let change = edit(PartitionChangeBuilder::new(&partition, rules, &alive)).build(&topic, 0);

@@ -148,7 +148,7 @@ messages! {
     struct DeleteTopics { 1 = topics, 2 = client, 3 = safeguards }
     struct TopicReference { 1 = name, 2 = topic_id }
     struct DeleteTopicResult { 1 = name, 2 = topic_id, 3 = result }
-    enum ElectionType { 1 = Preferred, 2 = Unclean }
+    enum ElectionType { 1 = Preferred, 2 = Unclean, 3 = Recovery, 4 = AcceptLoss }
     struct ElectLeaders { 1 = election, 2 = partitions, 3 = best }
     struct BestReplica { 1 = tp, 2 = leader_epoch, 3 = broker_id, 4 = broker_epoch, 5 = is_complete }
     struct LogExtents { 1 = broker_epoch, 2 = logs }

@@ -234,7 +234,7 @@ layouts! {
     struct DeleteTopics { topics, client; safeguards }
     struct TopicReference { name, topic_id }
     struct DeleteTopicResult { name, topic_id, result }
-    enum ElectionType { 0 = Preferred, 1 = Unclean }
+    enum ElectionType { 0 = Preferred, 1 = Unclean, 2 = Recovery, 3 = AcceptLoss }
     struct ElectLeaders { election, partitions; best }
     struct ElectLeaderResult { topic, partition, result }
     struct RegisterBroker {

@@ -164,7 +164,7 @@ async fn elect(core: &Core, image: &MetadataImage, decided: &[Comparison]) {
 
     let partitions = named.iter().map(|(topic, best, _)| (topic.clone(), vec![best.tp.partition]));
     let request = Request::ElectLeaders(ElectLeaders {
-        election: ElectionType::Unclean,
+        election: ElectionType::Recovery,
         partitions: Some(partitions.collect()),
         best: named.iter().map(|(_, best, _)| *best).collect(),
     });

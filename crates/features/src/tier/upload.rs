@@ -5,6 +5,7 @@ use std::sync::Arc;
 use std::sync::atomic::Ordering::Relaxed;
 
 use bytes::{Bytes, BytesMut};
+use chronik_controller::{PointerChange, RECORD_VERSION, RELEASE_15_LEVEL};
 use chronik_core::partition::Partition;
 use chronik_core::reader::isolation::IsolationLevel;
 use chronik_log::{ReadLimit, Visibility};
@@ -132,6 +133,12 @@ pub(super) async fn run(tier: &Arc<Tier>, led: &LeaderTier) -> Result<(), RoundE
         return Err(RoundError::NothingUploaded);
     }
 
+    // The controller marks the loss first, because the new pointer hides the gap from the next leader.
+    let marks_loss = tier.core.image().feature(RECORD_VERSION) >= Some(RELEASE_15_LEVEL);
+    if marks_loss && !is_backup && !gap.is_empty() {
+        tier.commits.commit(partition, PointerChange::Gap(Offset(gap.end))).await?;
+    }
+
     if let Some(LastObject { object, trailer }) = last {
         tier.objects.remember(partition.tp, &object, trailer);
     }
@@ -155,7 +162,7 @@ pub(super) async fn run(tier: &Arc<Tier>, led: &LeaderTier) -> Result<(), RoundE
         && current.newest == pointer.newest
         && current.log_start < gap.end
     {
-        report_gap(tier, led, gap);
+        report_gap(tier, led, gap, marks_loss);
     }
     failure.map_or(Ok(()), |failure| Err(failure.into()))
 }
@@ -331,7 +338,8 @@ pub(super) fn placeholders(offsets: Range<i64>, epoch: LeaderEpoch) -> Bytes {
     block.freeze()
 }
 
-fn report_gap(tier: &Tier, led: &LeaderTier, gap: Range<i64>) {
+/// Names the offsets. A gap that `is_marked` in the metadata is the problem `data_loss`, and needs no second one.
+fn report_gap(tier: &Tier, led: &LeaderTier, gap: Range<i64>, is_marked: bool) {
     let Partition { topic, tp, .. } = &*led.partition;
     let text = format!(
         "The offsets {} to {} of {topic}-{} were not uploaded, and its leader does not have them.",
@@ -340,6 +348,8 @@ fn report_gap(tier: &Tier, led: &LeaderTier, gap: Range<i64>) {
         tp.partition
     );
     tracing::error!("{text}");
-    led.state.lock().cause = Some((CauseKind::Gap.because(&text), tier.core.now()));
+    if !is_marked {
+        led.state.lock().cause = Some((CauseKind::Gap.because(&text), tier.core.now()));
+    }
     super::add_loss_event(tier, topic, text);
 }

@@ -55,6 +55,7 @@ pub(crate) fn all_record_types() -> Vec<Change> {
         Change::Topic(Topic { topic_id: id(4), name: "t".to_owned() }),
         Change::Partition(Partition {
             unclean_epoch: None,
+            has_unaccepted_loss: false,
             topic_id: id(4),
             partition: 7,
             replicas: vec![1, 2],
@@ -93,6 +94,7 @@ pub(crate) fn all_record_types() -> Vec<Change> {
             offline: None,
             leader_epoch: None,
             is_unclean: false,
+            has_unaccepted_loss: None,
         }),
         Change::RemoveTopic(RemoveTopic { topic_id: id(4) }),
         Change::Config(Config {
@@ -168,6 +170,17 @@ fn level_3_matches_its_golden_file() {
     let recovery =
         QuorumRecovery { term: 7, lost: vec![LostNode { node_id: 2, directory: id(5) }] };
     check_batch(3, "record 24", Change::QuorumRecovery(recovery), vec![]);
+}
+
+#[test]
+fn an_unaccepted_loss_matches_the_golden_file_of_level_14() {
+    for (name, has_loss) in [("loss", true), ("accepted loss", false)] {
+        let change = PartitionChange { has_unaccepted_loss: Some(has_loss), ..Default::default() };
+        check_batch(14, name, Change::PartitionChange(change), vec![]);
+    }
+
+    let partition = Partition { has_unaccepted_loss: true, ..Default::default() };
+    check_batch(14, "partition with a loss", Change::Partition(partition), vec![]);
 }
 
 #[test]

@@ -70,6 +70,8 @@ pub struct PartitionExtra {
     pub offline: BrokerList,
     /// The leader epoch that began with the last unclean election.
     pub unclean_epoch: Option<LeaderEpoch>,
+    /// Whether acknowledged records may be lost, and no operator has accepted that.
+    pub has_unaccepted_loss: bool,
 }
 
 impl PartitionExtra {
@@ -81,6 +83,7 @@ impl PartitionExtra {
             && self.directories.is_empty()
             && self.offline.is_empty()
             && self.unclean_epoch.is_none()
+            && !self.has_unaccepted_loss
     }
 }
 
@@ -157,6 +160,12 @@ impl Partition {
         self.extra()?.unclean_epoch
     }
 
+    /// Whether acknowledged records may be lost, and no operator has accepted that.
+    #[must_use]
+    pub fn has_unaccepted_loss(&self) -> bool {
+        self.extra().is_some_and(|extra| extra.has_unaccepted_loss)
+    }
+
     /// Whether a reassignment is in progress.
     #[must_use]
     pub fn is_reassigning(&self) -> bool {
@@ -196,6 +205,7 @@ impl Partition {
             removing_replicas: list(|extra| &extra.removing_replicas),
             offline: list(|extra| &extra.offline),
             unclean_epoch: self.unclean_epoch().map(|epoch| epoch.0),
+            has_unaccepted_loss: self.has_unaccepted_loss(),
             directories: self.extra().map_or_else(Vec::new, |extra| {
                 extra.directories.iter().copied().map(Into::into).collect()
             }),
@@ -225,6 +235,9 @@ impl Partition {
         set(&mut extra.offline, change.offline.as_ref());
         if change.is_unclean {
             extra.unclean_epoch = Some(next.leader_epoch);
+        }
+        if let Some(has_loss) = change.has_unaccepted_loss {
+            extra.has_unaccepted_loss = has_loss;
         }
         if let Some(directories) = &change.directories {
             extra.directories = directories.ids.iter().copied().map(Into::into).collect();
@@ -256,6 +269,7 @@ impl From<&record::Partition> for Partition {
             removing_replicas: record.removing_replicas.as_slice().into(),
             offline: record.offline.as_slice().into(),
             unclean_epoch: record.unclean_epoch.map(LeaderEpoch),
+            has_unaccepted_loss: record.has_unaccepted_loss,
             directories: record.directories.iter().copied().map(Into::into).collect(),
         });
         partition

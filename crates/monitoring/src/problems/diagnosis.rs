@@ -51,6 +51,8 @@ pub struct Evidence<'e> {
     pub is_in_sync: bool,
     /// The problem of an uneven `image`, which the caller keeps likewise.
     pub uneven: Option<&'e Problem>,
+    /// [`super::durability::problems`] of `image`, likewise.
+    pub durability: &'e [Problem],
     pub min_isr: DefaultMinIsr,
 }
 
@@ -75,6 +77,8 @@ pub fn diagnose(evidence: &Evidence<'_>) -> Vec<Problem> {
         problems.push(Problem { cause: cause_among(&problems, &missing), ..problem });
     }
     blame_coordinators(&mut problems);
+    // These block no coordinator, so they must not hide the remedy for a transaction.
+    problems.extend_from_slice(evidence.durability);
 
     if down.is_empty()
         && let Some(uneven) = evidence.uneven

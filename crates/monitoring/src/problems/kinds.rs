@@ -36,6 +36,10 @@ kinds! {
          these nodes discard what that log lacks. With a partition and --leader NODE, it keeps the records of that \
          node instead. Name the partitions, or it also decides for all others without a leader.",
         "chronik partition elect --unclean";
+    DATA_LOSS: "data_loss", Bad,
+        "`chronik events` shows the cause. Produce the missing records again from their source, and check the offsets \
+         of the groups (docs/cluster.md#lost-records). Then accept the loss with this command.",
+        "chronik partition accept-loss";
     BELOW_MIN_ISR: "below_min_isr", Bad,
         "Start the nodes of the missing replicas, or resolve their other problems. Writes continue when the \
          replicas have caught up.",

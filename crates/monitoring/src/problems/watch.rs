@@ -20,7 +20,7 @@ use super::announcement::{Announcement, Announcer};
 use super::clocks::ClockOffsets;
 use super::diagnosis::{Contact, Evidence, Response, diagnose};
 use super::report::{NodeReport, Start};
-use super::{balance, local, partitions};
+use super::{balance, durability, local, partitions};
 use crate::Monitoring;
 
 const CHECK_INTERVAL: Duration = Duration::from_secs(2);
@@ -65,6 +65,7 @@ struct ImageFacts {
     end: Offset,
     is_in_sync: bool,
     uneven: Option<Problem>,
+    durability: Vec<Problem>,
 }
 
 /// The result of a check.
@@ -311,6 +312,7 @@ impl Checker {
                 end,
                 is_in_sync: partitions::are_in_sync(&image),
                 uneven: balance::uneven(&image, min_isr),
+                durability: durability::problems(&image),
             });
             let problems = diagnose(&Evidence {
                 now,
@@ -320,6 +322,7 @@ impl Checker {
                 image: &image,
                 is_in_sync: facts.is_in_sync,
                 uneven: facts.uneven.as_ref(),
+                durability: &facts.durability,
                 min_isr: min_isr,
             });
             (problems, facts)

@@ -7,6 +7,10 @@ use crate::codec::messages;
 /// An election type of Chronik: unclean, with `leader_id` as the only candidate. Other brokers refuse the type, whereas
 /// they would ignore the field and elect another replica.
 pub const NAMED_LEADER_ELECTION: i8 = 100;
+/// An election type of Chronik that keeps the leaders, and accepts that the partitions may have lost acknowledged records.
+pub const ACCEPT_LOSS: i8 = 101;
+/// The dry run of [`ACCEPT_LOSS`]. The response has only the partitions whose loss is not accepted yet.
+pub const LIST_LOSSES: i8 = 102;
 
 messages! {
     api ElectLeaders: ElectLeadersRequest<'a> => ElectLeadersResponse<'r>;

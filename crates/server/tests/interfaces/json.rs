@@ -3,6 +3,7 @@
 use std::process::Stdio;
 
 use chronik_admin::{
+    elections::Loss,
     groups::{Description, Queue, QueuePartition},
     history::{History, MinuteSummary},
     measurements::ApiLatency,
@@ -182,7 +183,7 @@ const AWAITED: [&str; 9] = [
 /// Commands whose subcommands have the same fields.
 const WITH_COMMON_FIELDS: [&str; 2] = ["bench", "why"];
 
-/// Commands that are not run: they print no JSON or only the fields of `topic delete` or `connector pause`, except `dev`, `table give-up`, `tier give-up`, `tier restore` and `transaction describe`.
+/// Commands that are not run: they print no JSON or only the fields of `topic delete` or `connector pause`, except `dev`, `partition accept-loss`, `table give-up`, `tier give-up`, `tier restore` and `transaction describe`.
 const NOT_RUN: &str = "\
     acl grant, acl revoke, cluster drain, cluster finish-upgrade, cluster remove, \
     cluster voters add, cluster voters remove, completion, config set, config unset, console, \
@@ -190,7 +191,7 @@ const NOT_RUN: &str = "\
     connector resume, connector seek, connector stop, \
     dev, group delete, group forget, healthcheck, journal inspect, journal skip, login, logout, manual, \
     mirror delete, mirror follow, mirror resume, mirror resync, partition elect, \
-    partition drain-dir, partition move-dir, quorum inspect, quorum recover, \
+    partition accept-loss, partition drain-dir, partition move-dir, quorum inspect, quorum recover, \
     partition move, profile delete, profile import, profile set, profile use, \
     role add, role create, role delete, role remove, \
     quota set, quota unset, schema delete, schema import, start, table drop, table give-up, table rebuild, tier give-up, tier restore, top, topic alter, topic trim, user create, \
@@ -231,6 +232,7 @@ pub fn of_healthy_cluster(cluster: &Cluster) -> Entries {
     add_fields("json transaction describe ", &transactions[0], &mut entries);
     add_fields("json group describe ", &streams_group(), &mut entries);
     add_fields("json schema import ", &json!(Summary::default()), &mut entries);
+    add_fields("json partition accept-loss ", &json!([Loss::default()]), &mut entries);
     add_fields("json why ", &json!({"history": history()}), &mut entries);
     entries
 }

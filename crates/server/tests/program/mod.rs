@@ -423,6 +423,15 @@ impl Cluster {
         self.run(&format!("cluster health --nodes {} --wait 60s", self.nodes.len()));
     }
 
+    /// Waits until a problem names the loss of a partition, accepts all losses, and waits until the cluster is healthy.
+    #[track_caller]
+    pub fn accept_loss(&self, partition: &str) {
+        let health = self.retry_until("cluster health", 10, "may have lost acknowledged records");
+        assert!(health.contains(partition), "{health}");
+        self.run("partition accept-loss --yes");
+        self.wait_until_healthy();
+    }
+
     /// Waits until each partition of a topic has a leader that responds, after a start or a loss of the quorum.
     #[track_caller]
     pub fn wait_for_leaders(&self, topic: &str) {

@@ -1,10 +1,13 @@
-//! ElectLeaders: elects preferred leaders, or unclean leaders, which can lose records.
+//! ElectLeaders: elects preferred leaders, or unclean leaders, which can lose records. Also lists and accepts losses.
+
+use std::collections::BTreeSet;
 
 use chronik_controller::{ElectLeaderResult, ElectLeaders, ElectionType, Request, Response};
 use chronik_core::controller::{code_of, unclean_recovery};
+use chronik_metadata::MetadataImage;
 use chronik_protocol::messages::{
-    ElectLeadersPartitionResult, ElectLeadersRequest, ElectLeadersResponse,
-    ElectLeadersTopicPartitions, NAMED_LEADER_ELECTION, ReplicaElectionResult,
+    ACCEPT_LOSS, ElectLeadersPartitionResult, ElectLeadersRequest, ElectLeadersResponse,
+    ElectLeadersTopicPartitions, LIST_LOSSES, NAMED_LEADER_ELECTION, ReplicaElectionResult,
 };
 use chronik_types::{BrokerId, ErrorCode};
 
@@ -29,6 +32,14 @@ pub(crate) async fn handle(
     let election = match request.election_type {
         0 => ElectionType::Preferred,
         1 | NAMED_LEADER_ELECTION => ElectionType::Unclean,
+        ACCEPT_LOSS => ElectionType::AcceptLoss,
+        LIST_LOSSES => {
+            let image = broker.image();
+            // It visits all partitions.
+            let losses = chronik_env::blocking(move || losses(&image, partitions.as_deref())).await;
+            let replica_election_results = by_topic(losses);
+            return ElectLeadersResponse { replica_election_results, ..Default::default() };
+        }
         other => {
             let reason = format!("Unknown election type {other}");
             return all_failed(ctx, partitions.as_deref(), ErrorCode::InvalidRequest, Some(reason));
@@ -36,7 +47,7 @@ pub(crate) async fn handle(
     };
     let deadline = broker.deadline(request.timeout_ms);
     let best = match election {
-        ElectionType::Preferred => Vec::new(),
+        ElectionType::Preferred | ElectionType::Recovery | ElectionType::AcceptLoss => Vec::new(),
         ElectionType::Unclean if request.election_type == NAMED_LEADER_ELECTION => {
             let leader = BrokerId(request.leader_id);
             unclean_recovery::replicas_on(&broker.image(), partitions.as_deref(), leader)
@@ -57,6 +68,26 @@ pub(crate) async fn handle(
         },
         other => all_failed(ctx, partitions.as_deref(), code_of(&other), None),
     }
+}
+
+/// The partitions with a loss that no operator has accepted, among the named ones or all.
+fn losses(image: &MetadataImage, named: Option<&[(String, Vec<i32>)]>) -> Vec<ElectLeaderResult> {
+    let mut selected = BTreeSet::new();
+    for (topic, partitions) in named.unwrap_or_default() {
+        selected.extend(partitions.iter().map(|partition| (topic.as_str(), *partition)));
+    }
+
+    let mut losses = Vec::new();
+    for topic in image.topics_by_name() {
+        let marked = topic.partitions.iter().filter(|(_, state)| state.has_unaccepted_loss());
+        for (partition, _) in marked {
+            if named.is_none() || selected.contains(&(&*topic.name, partition)) {
+                let topic = topic.name.to_string();
+                losses.push(ElectLeaderResult { topic, partition, result: Ok(()) });
+            }
+        }
+    }
+    losses
 }
 
 /// Groups the results by topic. They are in the order of the request.

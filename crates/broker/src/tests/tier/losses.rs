@@ -1,6 +1,6 @@
 //! Tests of a store that loses objects.
 
-use chronik_controller::{ConfigChange, IncrementalAlterConfigs, ResourceName};
+use chronik_controller::{ConfigChange, IncrementalAlterConfigs, RELEASE_15_LEVEL, ResourceName};
 use chronik_features::tier::repair;
 
 use super::*;
@@ -37,13 +37,22 @@ impl Test {
         eventually("local retention", || self.local_start(1) == end).await;
     }
 
-    /// Empties the caches. Without the shutdown, a new log start could be lost, and deleted records would be back.
+    /// Empties the caches.
     async fn restart(&mut self) {
+        self.stop_node().await;
+        self.start_node().await;
+    }
+
+    /// Without the shutdown, a new log start could be lost, and deleted records would be back.
+    async fn stop_node(&mut self) {
         let storage = self.cluster.broker(1).storage.clone();
         chronik_env::blocking(move || storage.flush_all().map(|()| storage.shutdown()))
             .await
             .unwrap();
         self.cluster.power_cut(1).await;
+    }
+
+    async fn start_node(&mut self) {
         self.cluster.start_node(1).await;
         let store = &self.cluster.broker(1).features.store;
         eventually("the catalogs", || store.is_owner(&self.cluster.controller.image())).await;
@@ -69,6 +78,29 @@ pub(crate) async fn local_records_stay_until_their_objects_are_read() {
     test.restart().await;
     test.consume(1, 0, end).await;
     assert_eq!(test.causes(), []);
+    test.cluster.stop().await;
+}
+
+#[tokio::test]
+async fn a_gap_before_the_local_records_is_a_loss_of_the_partition() {
+    let mut test = Test::at_level(RELEASE_15_LEVEL, &[1], NEVER, &[]).await;
+    let has_loss = |test: &Test| {
+        test.cluster.controller.image().partition(test.tp).unwrap().has_unaccepted_loss()
+    };
+    test.upload().await;
+    assert!(!has_loss(&test));
+
+    test.set_outage(true);
+    let end = test.append().await;
+    test.cluster.broker(1).partitions.by_id(test.tp).unwrap().delete_before(end).unwrap();
+    // The stop ends an upload that has read the records already.
+    test.stop_node().await;
+    test.set_outage(false);
+    test.start_node().await;
+
+    test.upload().await;
+    assert!(has_loss(&test));
+    assert!(!test.causes().contains(&CauseKind::Gap), "the acceptance must end the only problem");
     test.cluster.stop().await;
 }
 

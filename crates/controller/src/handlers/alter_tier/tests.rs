@@ -70,6 +70,21 @@ pub(crate) fn a_pointer_needs_the_current_epochs_and_the_next_generation() {
 }
 
 #[test]
+fn a_gap_is_a_loss_unless_its_offsets_are_deleted() {
+    let mut cluster = with_tier();
+    send(&mut cluster, update(0, PointerChange::Start(Offset(15)))).unwrap();
+    for harmless in
+        [update(0, PointerChange::Gap(Offset(15))), update(-1, PointerChange::Gap(Offset(20)))]
+    {
+        send(&mut cluster, harmless).unwrap();
+        assert!(!cluster.partition(TP()).has_unaccepted_loss());
+    }
+
+    send(&mut cluster, update(0, PointerChange::Gap(Offset(20)))).unwrap();
+    assert!(cluster.partition(TP()).has_unaccepted_loss());
+}
+
+#[test]
 fn an_upload_does_not_bring_deleted_records_back() {
     let mut cluster = with_tier();
     send(&mut cluster, update(0, PointerChange::Start(Offset(4)))).unwrap();

@@ -75,7 +75,7 @@ async fn read(stage: &Stage, reader: &mut Reader, tp: TopicPartition, offset: i6
 
 /// Whether a kind of problem can last for a whole run, and is no reason for a missing record.
 pub fn is_no_excuse(kind: &str) -> bool {
-    ["table_gap", "voters_missing"].contains(&kind)
+    ["data_loss", "table_gap", "voters_missing"].contains(&kind)
 }
 
 /// Whether all nodes report that the cluster is healthy, apart from the ignored kinds of problems.

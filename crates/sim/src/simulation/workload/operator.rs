@@ -168,8 +168,11 @@ impl Operator {
 
         settle::converge(stage, &mut self.cluster).await?;
         // The faults of the store, which also stop tables, and the gaps of tables are not part of a scenario.
-        let is_of_store = |kind: &str| kind.starts_with("tier_") || kind.starts_with("table_");
-        health::check_problems(stage, &mut self.cluster, is_of_store).await?;
+        // The cluster must assume a loss after its last complete replica; the history shows whether there was one.
+        let is_ignored = |kind: &str| {
+            kind.starts_with("tier_") || kind.starts_with("table_") || kind == "data_loss"
+        };
+        health::check_problems(stage, &mut self.cluster, is_ignored).await?;
         // The quorum keeps a removed node as an observer.
         let has_left = |(node, _): &(NodeId, _)| *node == FORMER_NODE;
         match voters::members(&mut self.cluster).await {

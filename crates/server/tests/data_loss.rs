@@ -1,0 +1,64 @@
+//! The problems of a topic with one replica, before and after the loss of its disk. `best_copy` has the losses of
+//! replicated partitions, and `tests/chaos/outages.py` the console and the alerts.
+
+use std::fs;
+
+use serde_json::{Value, json};
+
+use crate::program::Cluster;
+
+const LOSS: &str = "may have lost acknowledged records";
+
+/// The command that `cluster health` prints, without the name of the program.
+fn printed_command<'h>(health: &'h str, beginning: &str) -> &'h str {
+    let mut commands = health.lines().filter_map(|line| line.strip_prefix("  $ chronik "));
+    commands.find(|command| command.starts_with(beginning)).unwrap()
+}
+
+fn create_on_node_3(cluster: &Cluster, topic: &str) {
+    cluster.run(&format!("topic create {topic} -p 1 -r 1"));
+    cluster.run(&format!("partition move {topic}:0 --to 3 --yes"));
+    cluster.run(&format!("produce {topic} record"));
+}
+
+fn replace_disk_of_node_3(cluster: &mut Cluster) {
+    cluster.kill(3);
+    fs::remove_dir_all(cluster.directory.0.join("3")).unwrap();
+    cluster.start_node(3, &[]);
+}
+
+#[test]
+fn a_loss_is_a_problem_until_an_operator_accepts_it_or_deletes_the_topic() {
+    let mut cluster = Cluster::start("data-loss", &[]);
+    for topic in ["deleted", "orders", "refunds"] {
+        create_on_node_3(&cluster, topic);
+    }
+    replace_disk_of_node_3(&mut cluster);
+    let all = format!("3 partitions {LOSS}: deleted-0, orders-0, refunds-0.");
+    cluster.retry_until("cluster health", 10, &all);
+
+    // No node has the problem in its memory, and the controller has a new term.
+    (1..=3).for_each(|id| cluster.kill(id));
+    (1..=3).for_each(|id| cluster.start_node(id, &[]));
+    let health =
+        cluster.retry_until("cluster health", 10, "Not healthy: 1 problem.\n\n3 partitions may");
+    cluster.expect("doctor", 10, &all);
+
+    cluster.run("topic delete deleted --yes");
+    let listed = cluster.run("partition accept-loss --dry-run -f json");
+    let loss = |topic| json!({"topic": topic, "partition": 0});
+    let listed: Value = serde_json::from_str(&listed).unwrap();
+    assert_eq!(listed, json!([loss("orders"), loss("refunds")]));
+
+    let accept = printed_command(&health, "partition accept-loss");
+    assert!(cluster.try_run(accept).unwrap_err().contains("--yes"));
+    assert!(cluster.try_run(&format!("{accept} order --yes")).is_err());
+    cluster.expect(&format!("{accept} orders:0 --yes"), 0, "Accepted the loss in 1 partition.");
+    cluster.expect("cluster health", 10, &format!("1 partition {LOSS}: refunds-0."));
+    cluster.run(&format!("{accept} --yes"));
+    cluster.wait_until_healthy();
+    cluster.wait_for_output("events", "accept the loss of records in refunds");
+
+    cluster.run("produce orders again");
+    assert_eq!(cluster.run("consume orders --all"), "again\n");
+}
