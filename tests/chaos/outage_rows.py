@@ -130,6 +130,13 @@ def damaged_log(cluster: OutageCluster) -> Steps:
     cluster.run("partition", "repair", "single:0", "--skip", "--yes")
 
 
+def single_replica(cluster: OutageCluster) -> Steps:
+    cluster.run("topic", "create", "single", "-p", "1", "-r", "1")
+    cause = "1 topic has only one replica"
+    yield Outage(cluster.first, cause, "single_replica", "ChronikSingleReplica", topic="single", is_healthy=True)
+    cluster.run("topic", "alter", "single", "-r", "3")
+
+
 def replaced_disk(cluster: OutageCluster) -> Steps:
     cluster.run("topic", "create", "single", "-p", "1", "-r", "1")
     cluster.run("partition", "move", "single:0", "--to", "3", "--yes")
@@ -242,6 +249,7 @@ ROWS = {
     ),
     "stalled-disk": Row(stalled_disk),
     "damaged-log": Row(damaged_log),
+    "single-replica": Row(single_replica),
     "replaced-disk": Row(replaced_disk),
     "hanging-transaction": Row(
         hanging_transaction,

@@ -119,9 +119,8 @@ pub(crate) async fn run(context: &Context, args: &DoctorArgs) -> Result<()> {
         let mut unchecked = Unchecked::default();
         let problems = problems::read(client, &mut unchecked).await?;
         report_problems(context, &problems, &mut report)?;
-        let down = problems::down_nodes(&problems);
         let checked =
-            check_cluster(context, args, client, &down, &mut report, &mut unchecked).await;
+            check_cluster(context, args, client, &problems, &mut report, &mut unchecked).await;
         report.unchecked(&unchecked)?;
         match checked {
             Err(failure) if path.is_some() || problems.iter().any(Problem::is_unhealthy) => {
@@ -167,17 +166,18 @@ fn report_problems(context: &Context, problems: &[Problem], report: &mut Report<
     Ok(())
 }
 
-/// Checks what the list of problems does not contain. The nodes `down` are known not to respond.
+/// Checks what the list of problems does not contain.
 async fn check_cluster(
     context: &Context,
     args: &DoctorArgs,
     client: &Client,
-    down: &[i32],
+    problems: &[Problem],
     report: &mut Report<'_>,
     unchecked: &mut Unchecked,
 ) -> Result<()> {
+    let down = &problems::down_nodes(problems);
     network::check_brokers(context, client, down, report).await?;
-    safety::check(client, down, report, unchecked).await?;
+    safety::check(client, problems, report, unchecked).await?;
     // Kafka keeps some features disabled by default.
     let versions = Right::DESCRIBE_CLUSTER.look_up(client, versions::read(client)).await;
     if let Some(versions) = versions.or_note("the versions", unchecked)

@@ -7,6 +7,7 @@ use serde_json::{Value, json};
 
 use crate::program::Cluster;
 
+const ONE_REPLICA: &str = "only one replica";
 const LOSS: &str = "may have lost acknowledged records";
 
 /// The command that `cluster health` prints, without the name of the program.
@@ -25,6 +26,35 @@ fn replace_disk_of_node_3(cluster: &mut Cluster) {
     cluster.kill(3);
     fs::remove_dir_all(cluster.directory.0.join("3")).unwrap();
     cluster.start_node(3, &[]);
+}
+
+#[test]
+fn the_printed_command_saves_topics_with_one_replica_from_the_loss_of_a_disk() {
+    let mut cluster = Cluster::start("single-replica", &[]);
+    ["orders", "refunds"].into_iter().for_each(|topic| create_on_node_3(&cluster, topic));
+
+    let health = cluster.expect("cluster health", 0, "Notice: 2 topics have only one replica");
+    let doctor = cluster.expect("doctor", 0, ONE_REPLICA);
+    assert_eq!(doctor.matches("one replica").count(), 1, "{doctor}");
+    cluster.run(printed_command(&health, "topic alter"));
+    assert!(!cluster.run("cluster health").contains(ONE_REPLICA));
+
+    replace_disk_of_node_3(&mut cluster);
+    cluster.wait_until_ready(3);
+    cluster.wait_until_healthy();
+    assert_eq!(cluster.run("consume orders refunds --all"), "record\nrecord\n");
+}
+
+#[test]
+fn a_single_broker_has_no_problem_with_one_replica_or_after_a_crash() {
+    let mut cluster = Cluster::start_single("single-broker", &[]);
+    cluster.run("topic create orders -p 1 -r 1");
+    cluster.run("produce orders record");
+    cluster.kill(1);
+    cluster.start_node(1, &["min.insync.replicas=1"]);
+    cluster.wait_until_healthy();
+    assert!(!cluster.run("cluster health").contains(ONE_REPLICA));
+    cluster.expect("partition accept-loss", 0, "There is no loss to accept.");
 }
 
 #[test]

@@ -92,6 +92,15 @@ groups:
           description: >-
             `chronik cluster health` names them. Produce the missing records again, and run `chronik partition accept-loss`.
 
+      - alert: ChronikSingleReplica
+        expr: max by (job) (chronik_problems{kind="single_replica"}) > 0
+        for: 15m
+        labels: { severity: warning }
+        annotations:
+          summary: "{{ $labels.job }}: topics have only one replica"
+          description: >-
+            The loss of a disk loses their records. `chronik cluster health` names them, and `chronik topic alter TOPIC -r 3` adds replicas.
+
       - alert: ChronikWritesRejected
         expr: max by (job) (chronik_problems{kind="below_min_isr"}) > 0
         for: 1m

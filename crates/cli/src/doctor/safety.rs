@@ -2,7 +2,11 @@
 
 use std::collections::BTreeSet;
 
-use chronik_admin::{lookup::Unchecked, rights};
+use chronik_admin::{
+    lookup::Unchecked,
+    problems::{self, Problem},
+    rights,
+};
 use chronik_client::{Client, Partition, Topic, Topics};
 
 use super::Report;
@@ -19,10 +23,11 @@ const RACK_SELECTOR: &str = "org.apache.kafka.common.replica.RackAwareReplicaSel
 
 pub(super) async fn check(
     client: &Client,
-    down: &[i32],
+    problems: &[Problem],
     report: &mut Report<'_>,
     unchecked: &mut Unchecked,
 ) -> Result<()> {
+    let down = problems::down_nodes(problems);
     let metadata = client.metadata(Topics::All).await?;
     rights::sees_all_topics(client, HIDDEN_PARTITIONS, unchecked).await;
     let partitions = || metadata.topics.iter().flat_map(|topic| &topic.partitions);
@@ -37,7 +42,9 @@ pub(super) async fn check(
         !topic.is_internal && topic.partitions.iter().any(one)
     };
     let single = metadata.topics.iter().filter(has_one_copy).count();
-    if is_redundant && single > 0 {
+    // The nodes of Chronik report this themselves, and those of Apache Kafka do not.
+    let is_reported = problems.iter().any(|problem| problem.kind == "single_replica");
+    if is_redundant && single > 0 && !is_reported {
         let finding = format!(
             "{} with one replica: the loss of a disk loses records",
             plural(single, "topic")

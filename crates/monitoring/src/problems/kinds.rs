@@ -40,6 +40,8 @@ kinds! {
         "`chronik events` shows the cause. Produce the missing records again from their source, and check the offsets \
          of the groups (docs/cluster.md#lost-records). Then accept the loss with this command.",
         "chronik partition accept-loss";
+    SINGLE_REPLICA: "single_replica", Notice,
+        "Add replicas with `chronik topic alter`. Clients continue to work meanwhile.";
     BELOW_MIN_ISR: "below_min_isr", Bad,
         "Start the nodes of the missing replicas, or resolve their other problems. Writes continue when the \
          replicas have caught up.",
