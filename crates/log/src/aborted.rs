@@ -153,7 +153,7 @@ impl Log {
     /// Reads the aborted transactions with a marker in `markers` that start below `end`. Keeps them
     /// in memory if there are few, so that the next lookup reads no file. `None` if the log has
     /// changed.
-    fn read_aborted(
+    pub(crate) fn read_aborted(
         &self,
         view: &SegmentView,
         markers: Range<Offset>,
@@ -202,7 +202,7 @@ impl Log {
     }
 }
 
-fn ordered(mut aborted: Vec<AbortedTransaction>) -> Vec<AbortedTransaction> {
+pub(crate) fn ordered(mut aborted: Vec<AbortedTransaction>) -> Vec<AbortedTransaction> {
     aborted.sort_by_key(|transaction| (transaction.first_offset, transaction.last_offset));
     aborted
 }

@@ -19,6 +19,7 @@ mod lost_commits;
 mod placeholders;
 mod repair;
 mod scan;
+mod stable_prefix;
 mod suspects;
 #[cfg(test)]
 mod tests;
@@ -28,5 +29,6 @@ mod unproven;
 pub use check::{Damage, SegmentCheck};
 pub use copy::{IntactBatches, SourceVersion};
 pub use repair::{Repair, RepairScope, RepairStep};
+pub(crate) use stable_prefix::StablePrefix;
 pub(crate) use suspects::Suspects;
 pub use unproven::UnprovenTransaction;

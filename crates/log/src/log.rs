@@ -23,6 +23,7 @@ use crate::cleanup_failures::Cleanup;
 use crate::compaction::state::CompactionState;
 use crate::config::LogConfig;
 use crate::current_volume::CurrentVolume;
+use crate::damage::StablePrefix;
 use crate::direct_write::WithheldAppends;
 use crate::error::{AppendError, DiskError};
 use crate::leader_epochs::LeaderEpochs;
@@ -184,6 +185,10 @@ pub(crate) struct WrittenLog {
     /// Incremented by each change that invalidates file positions. Readers and a running flush
     /// discard their results if it has changed.
     pub(crate) generation: Arc<AtomicU64>,
+    /// The generation in which damage has prevented the load of the last segment, which reads then do not repeat.
+    pub(crate) active_damaged_in: Option<u64>,
+    /// Set by the last read of stable records that damage has hindered.
+    pub(crate) stable_prefix: Option<Arc<StablePrefix>>,
     /// The increments of `generation` that only removed whole segments, which a move to another directory survives.
     pub(crate) removals: u64,
     /// Shared with a [`DirMove`](crate::DirMove) that has begun to copy.
@@ -224,6 +229,8 @@ impl WrittenLog {
             sync_deadlines: SyncDeadlines::default(),
             flushed_after_snapshot: 0,
             generation: Arc::new(AtomicU64::new(0)),
+            active_damaged_in: None,
+            stable_prefix: None,
             removals: 0,
             copies: Weak::new(),
             frozen_for: None,

@@ -103,9 +103,13 @@ impl Log {
             |header: &BatchHeader| header.max_timestamp >= target && header.base_offset < end;
         if let Some(view) = self.segment_view_if_flushed(start)? {
             for viewed in view.segments() {
-                if self.max_timestamp(&view, viewed)? < target {
-                    continue;
-                }
+                let damage = match self.max_timestamp(&view, viewed) {
+                    Ok(max_timestamp) if max_timestamp < target => continue,
+                    Ok(_) => None,
+                    // The record can be before the damage.
+                    Err(ReadError::Disk(error)) if error.damaged_segment().is_some() => Some(error),
+                    Err(error) => return Err(error),
+                };
                 let mut from = view.offset_before_time(viewed, target)?.max(start);
                 while let Some((header, batch)) = view.find(viewed, from, can_match)? {
                     if let Some(found) = first_record_at(&batch, start, target, &header, bytes_max)?
@@ -113,6 +117,9 @@ impl Log {
                         return self.check_unchanged(&view, Some(found).filter(|r| r.offset < end));
                     }
                     from = header.next_offset();
+                }
+                if let Some(error) = damage {
+                    return Err(error.into());
                 }
             }
             self.check_unchanged(&view, None)?;

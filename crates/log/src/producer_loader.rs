@@ -32,6 +32,8 @@ pub(crate) struct ProducerLoader {
     at: Offset,
     /// Whether the checksums of all batches are checked.
     verifies: bool,
+    /// Whether damage ends the batches that are read, instead of failing the load.
+    stops_at_damage: bool,
 }
 
 /// The producer state at an offset.
@@ -40,6 +42,8 @@ pub(crate) struct LoadedProducers {
     pub(crate) producers: Producers,
     /// The offset from which batches were read.
     pub(crate) from: Offset,
+    /// The offset after the batches that were read.
+    pub(crate) end: Offset,
     /// Transactions that ended in the batches that were read.
     pub(crate) ended: Vec<EndedTransaction>,
     /// Those of them that were aborted.
@@ -92,6 +96,7 @@ impl Segments {
             base,
             at,
             verifies: false,
+            stops_at_damage: false,
         }
     }
 }
@@ -100,6 +105,11 @@ impl ProducerLoader {
     /// Sets whether the checksums of all batches are checked.
     pub(crate) fn verifying(self, verifies: bool) -> Self {
         Self { verifies, ..self }
+    }
+
+    /// Lets the load return the state before the first damage that it meets.
+    pub(crate) fn until_damage(self) -> Self {
+        Self { stops_at_damage: true, ..self }
     }
 
     /// Loads the state. Blocks; reads nothing if the log never had a producer.
@@ -135,12 +145,17 @@ impl ProducerLoader {
         producers: Producers,
         is_rebuild: bool,
     ) -> Result<LoadedProducers, DiskError> {
-        let mut loaded = LoadedProducers { producers, from, ..LoadedProducers::default() };
+        let mut loaded =
+            LoadedProducers { producers, from, end: from, ..LoadedProducers::default() };
         let ends = self.segments.iter().skip(1).map(|next| next.base).chain([self.at]);
         for (segment, end) in self.segments.iter().zip(ends) {
             let end = end.min(self.at);
-            if segment.base.max(from) < end {
-                self.apply_segment(dir, segment, end, self.verifies || is_rebuild, &mut loaded)?;
+            if segment.base.max(from) >= end {
+                continue;
+            }
+            match self.apply_segment(dir, segment, end, self.verifies || is_rebuild, &mut loaded) {
+                Err(error) if self.stops_at_damage && error.damaged_segment().is_some() => break,
+                applied => applied?,
             }
         }
         Ok(loaded)
@@ -167,6 +182,11 @@ impl ProducerLoader {
         while let Some((at, header)) = scan.next()? {
             loaded.is_compacted |= header.is_placeholder();
             if header.base_offset >= loaded.from {
+                // The last header before the damage can be a part of it, and claim the offsets of later batches.
+                if self.stops_at_damage {
+                    scan.confirm(at, &header)?;
+                }
+
                 let producers = &mut loaded.producers;
                 // A batch that begins or ends a transaction is always read, which checks its checksum.
                 let ends_transaction = header.attributes.is_control();
@@ -178,6 +198,7 @@ impl ProducerLoader {
                     loaded.aborted.extend(aborted(&ended, producers.first_open_transaction()));
                     loaded.ended.push(ended);
                 }
+                loaded.end = header.next_offset();
             }
             if header.next_offset() >= end {
                 return Ok(());

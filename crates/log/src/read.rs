@@ -19,6 +19,7 @@ use bytes::Bytes;
 use chronik_protocol::batch::{BatchHeader, batches, placeholder};
 use chronik_types::Offset;
 
+use crate::damage::StablePrefix;
 use crate::error::ReadError;
 use crate::log::{Log, LogState};
 use crate::transactions::AbortedTransaction;
@@ -82,7 +83,7 @@ impl FetchedBatches {
     }
 
     /// Whether there is a batch of a transaction, or a marker.
-    fn has_transactions(&self) -> bool {
+    pub(crate) fn has_transactions(&self) -> bool {
         let mut headers = self.chunks.iter().flat_map(|chunk| batches(chunk)).flatten();
         headers.any(|(header, _)| header.attributes.is_transactional())
     }
@@ -188,6 +189,43 @@ impl SegmentRead {
     }
 
     fn attempt(&self) -> Result<FetchedBatches, ReadError> {
+        let Self { log, visibility, from, .. } = self;
+        if *visibility != Visibility::Stable {
+            return self.read_visible();
+        }
+        if let Some(prefix) = log.stable_prefix_with(*from) {
+            return self.read_prefix(&prefix);
+        }
+
+        let read = self.read_visible();
+        // Later damage can hide the transactions, although these records are intact.
+        if let Err(ReadError::Disk(error)) = &read
+            && let Some(segment) = error.damaged_segment()
+        {
+            log.suspect(error);
+            log.find_stable_prefix(segment)?;
+            return log.stable_prefix_with(*from).map_or(read, |prefix| self.read_prefix(&prefix));
+        }
+        read
+    }
+
+    /// Reads stable records without the producer state at the end of the log.
+    fn read_prefix(&self, prefix: &StablePrefix) -> Result<FetchedBatches, ReadError> {
+        let Self { log, from, limit, .. } = self;
+        let state = log.lock_readable();
+        let end = prefix.end(&state).ok_or(ReadError::Changed)?;
+        let limit = ReadLimit { end: limit.end.min(end), ..*limit };
+        let in_memory = state.read_tail(*from, &limit)?;
+        drop(state);
+
+        let mut fetched = in_memory.map_or_else(|| log.read_segments(*from, &limit), Ok)?;
+        if fetched.has_transactions() {
+            fetched.aborted = log.aborted_in_prefix(prefix, *from, fetched.next_offset)?;
+        }
+        if prefix.end(&log.lock()).is_some() { Ok(fetched) } else { Err(ReadError::Changed) }
+    }
+
+    fn read_visible(&self) -> Result<FetchedBatches, ReadError> {
         let Self { log, visibility, from, limit } = self;
         if *visibility == Visibility::Stable {
             drop(log.lock_with_producers()?);
@@ -207,7 +245,7 @@ impl SegmentRead {
 }
 
 impl LogState {
-    fn generation(&self) -> Option<u64> {
+    pub(crate) fn generation(&self) -> Option<u64> {
         self.written.as_ref().map(|written| written.generation.load(Ordering::Acquire))
     }
 

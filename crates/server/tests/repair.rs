@@ -1,4 +1,4 @@
-//! Damaged segment files in a cluster of three processes: the procedures of `docs/disks.md`.
+//! Damaged segment files in real processes: the procedures of `docs/disks.md`.
 
 use std::fs::{self, File};
 use std::io::Write as _;
@@ -86,4 +86,37 @@ fn damage_is_repaired_from_replicas_and_skipped_only_by_the_operator() {
     let kept = segment(&cluster, 1).with_extension("damaged");
     assert_eq!(fs::read(kept).unwrap()[100], b'x');
     assert_eq!(cluster.run("partition verify"), "");
+}
+
+#[test]
+fn the_only_replica_serves_all_records_before_a_damaged_end() {
+    let mut cluster = Cluster::start_single("repair-end", &[]);
+    cluster.run("topic create orders -p 1 -c segment.bytes=1048576");
+    fs::write(cluster.directory.0.join("records.txt"), lines()).unwrap();
+    cluster.run("produce orders --file records.txt");
+    // With its headers, this batch has 5,070 bytes.
+    cluster.run(&format!("produce orders {}", "x".repeat(5_000)));
+    cluster.kill(1);
+    cluster.start_node(1, &["journal.flush.interval.ms=200"]);
+    cluster.retry_until(
+        "journal inspect --data-dir 1",
+        0,
+        &format!(" flushed 0..{} ", RECORDS + 1),
+    );
+    cluster.stop(1);
+
+    let files = fs::read_dir(cluster.directory.0.join("1/orders-0")).unwrap();
+    let files = files.map(|entry| entry.unwrap().path());
+    let newest = files.filter(|path| path.extension().is_some_and(|it| it == "log")).max();
+    let newest = File::options().write(true).open(newest.unwrap()).unwrap();
+    newest.write_all_at(&[0; 5_070], newest.metadata().unwrap().len() - 5_070).unwrap();
+    cluster.start_node(1, &[]);
+    cluster.wait_until_ready(1);
+
+    let consumed = cluster.command("consume orders --all").output().unwrap();
+    assert!(!consumed.status.success());
+    assert!(consumed.stdout == lines().as_bytes(), "{} bytes", consumed.stdout.len());
+
+    cluster.run("partition repair orders:0 --skip --yes");
+    assert!(cluster.run("consume orders --all --committed") == lines());
 }

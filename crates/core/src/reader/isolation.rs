@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use chronik_log::{Log, LogOffsets, Visibility};
+use chronik_log::{DiskError, Log, LogOffsets, Visibility};
 use chronik_types::{ErrorCode, Offset};
 
 use crate::Core;
@@ -37,6 +37,32 @@ impl IsolationLevel {
         core: &Core,
         log: &Arc<Log>,
     ) -> Result<(Offset, LogOffsets), ErrorCode> {
+        let loaded = self.load_end(core, log).await;
+        loaded.map_err(|error| read_error_code(core, log.partition(), &error.into()))
+    }
+
+    /// As [`Self::readable_end`], for a fetch. If damage hides the last stable offset, the result is the high watermark:
+    /// the log itself then ends each read at the last record that is known to be stable, and fails behind it.
+    pub async fn fetch_end(
+        self,
+        core: &Core,
+        log: &Arc<Log>,
+    ) -> Result<(Offset, LogOffsets), ErrorCode> {
+        match self.load_end(core, log).await {
+            Ok(loaded) => Ok(loaded),
+            Err(error) if error.damaged_segment().is_some() => {
+                let offsets = log.offsets();
+                Ok((offsets.last_stable.unwrap_or(offsets.high_watermark), offsets))
+            }
+            Err(error) => Err(read_error_code(core, log.partition(), &error.into())),
+        }
+    }
+
+    async fn load_end(
+        self,
+        core: &Core,
+        log: &Arc<Log>,
+    ) -> Result<(Offset, LogOffsets), DiskError> {
         loop {
             let offsets = log.offsets();
             let end = match self {
@@ -46,9 +72,8 @@ impl IsolationLevel {
             if let Some(end) = end {
                 return Ok((end, offsets));
             }
-            let (tp, log) = (log.partition(), Arc::clone(log));
-            let loaded = core.reader.run(move || log.last_stable_offset()).await;
-            loaded.map_err(|error| read_error_code(core, tp, &error.into()))?;
+            let log = Arc::clone(log);
+            core.reader.run(move || log.last_stable_offset()).await?;
         }
     }
 

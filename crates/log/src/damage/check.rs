@@ -144,7 +144,11 @@ impl SegmentCheck {
         if is_segment_intact {
             // An operator can have put back an intact file.
             log.shared.files.forget(&self.scan.path);
-            log.lock().unflushable_segment.take_if(|segment| *segment == base);
+            let mut state = log.lock();
+            state.unflushable_segment.take_if(|segment| *segment == base);
+            if let Some(written) = state.written.as_mut().filter(|_| self.is_active) {
+                written.active_damaged_in = None;
+            }
         }
         Ok(std::mem::take(&mut self.damage))
     }

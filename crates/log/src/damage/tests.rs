@@ -1,5 +1,6 @@
 //! Tests of checks and repairs, with replicas on simulated disks.
 
+mod reading;
 mod transactions;
 mod truncation;
 

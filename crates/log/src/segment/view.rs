@@ -7,6 +7,7 @@
 //!   Otherwise the search starts earlier in the segment, and the index is rebuilt (`derived`).
 //! - No offset is skipped: a gap between batches or segments is corruption. So is a leader epoch
 //!   that differs from the epochs of the log. No checksum covers either.
+//! - Damage at the end of the last segment fails only the reads that reach it.
 
 use std::path::Path;
 use std::sync::Arc;
@@ -29,13 +30,16 @@ use crate::segment::scan::SegmentScan;
 use crate::segment::{Segment, offset_index, path_of, time_index};
 use crate::volume::SharedVolume;
 
+/// The entries of a last segment whose state cannot be loaded. Each one is checked before its use.
+const ALL_ENTRIES: (u64, u64) = (u64::MAX, u64::MAX);
+
 /// A segment in a view.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct ViewedSegment {
     pub(crate) segment: Segment,
     /// The end offset, exclusive.
     pub(crate) end: Offset,
-    /// The number of valid offset index and time index entries; `None` if all entries are valid.
+    /// The number of usable offset index and time index entries; `None` in a closed segment.
     entries: Option<(u64, u64)>,
 }
 
@@ -92,18 +96,22 @@ impl Log {
                 return Err(ReadError::Changed);
             };
             let end = segments.end();
-            let Some(active) = &segments.active else {
-                drop(state);
-                self.load_active(&dir, &last, end, view_generation)?;
-                continue;
+            let (entries, newest) = match &segments.active {
+                Some(active) => {
+                    ((active.index_entries, active.time_entries), Some(active.max_timestamp))
+                }
+                None if written.active_damaged_in == Some(view_generation) => (ALL_ENTRIES, None),
+                None => {
+                    drop(state);
+                    self.load_active(&dir, &last, end, view_generation)?;
+                    continue;
+                }
             };
-            let entries = (active.index_entries, active.time_entries);
-            let newest = active.max_timestamp;
             let first = segments.list().len() - segments.from(from).len();
             let viewed = |(at, segment): (usize, &Segment)| {
                 let end = segments.end_of(first + at);
                 if segment.base == last.base {
-                    let segment = Segment { max_timestamp: Some(newest), ..*segment };
+                    let segment = Segment { max_timestamp: newest, ..*segment };
                     return ViewedSegment { segment, end, entries: Some(entries) };
                 }
                 ViewedSegment { segment: *segment, end, entries: None }
@@ -139,7 +147,10 @@ impl Log {
         let written = state.written.as_mut().filter(|_| !view.has_changed());
         let written = written.ok_or(ReadError::Changed)?;
         let max_timestamp = read.inspect_err(|error| self.suspect(error))?;
-        written.segments.cache_max_timestamp(viewed.segment.base, max_timestamp);
+        // A flush can have extended the last segment meanwhile.
+        if viewed.is_closed() {
+            written.segments.cache_max_timestamp(viewed.segment.base, max_timestamp);
+        }
         Ok(max_timestamp)
     }
 
@@ -167,8 +178,9 @@ impl Log {
         Ok(-1)
     }
 
-    /// Loads the state of the last segment from its files, unless the log changes meanwhile.
-    pub(crate) fn load_active(
+    /// Loads the state of the last segment from its files, unless the log changes meanwhile. Damage is no error,
+    /// because only flushes need that state.
+    fn load_active(
         &self,
         dir: &Path,
         segment: &Segment,
@@ -180,8 +192,17 @@ impl Log {
         let Some(written) = &mut state.written else { return Ok(()) };
         let unchanged = written.generation.load(Ordering::Acquire) == view_generation
             && written.segments.active_segment() == Some((segment.base, segment.bytes));
-        if unchanged {
-            written.segments.active = Some(Box::new(loaded.inspect_err(|e| self.suspect(e))?));
+        if !unchanged {
+            return Ok(());
+        }
+
+        match loaded {
+            Ok(active) => written.segments.active = Some(Box::new(active)),
+            Err(error) if error.damaged_segment().is_some() => {
+                written.active_damaged_in = Some(view_generation);
+                self.suspect(&error);
+            }
+            Err(error) => return Err(error),
         }
         Ok(())
     }

@@ -396,7 +396,7 @@ async fn read_into(
     let is_current = partition.is_leader() && partition.is_high_watermark_current();
     // A mirror would take an end that is too low for being up to date.
     let shows_end = is_current || (!params.is_mirror && partition.shows_high_watermark());
-    let (readable_end, offsets) = params.isolation.readable_end(broker, &partition.log).await?;
+    let (readable_end, offsets) = params.isolation.fetch_end(broker, &partition.log).await?;
     result.readable_end = readable_end;
     if shows_end {
         result.high_watermark = offsets.high_watermark;
