@@ -34,6 +34,7 @@ mod tests;
 pub use crate::node::Node;
 pub use crate::node::broker_lifecycle::RegistrationError;
 pub use crate::node::identity::{Identity, IdentityError};
+pub use crate::node::journal_position::noted_durable_group;
 pub use crate::node::journal_skip::{JournalSkip, OtherCopies};
 pub use crate::node::meta_properties::MetaProperties;
 pub use crate::node::metadata_log::MetadataEntry;

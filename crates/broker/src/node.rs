@@ -17,7 +17,7 @@ mod dynamic_config;
 pub(crate) mod feature_levels;
 pub(crate) mod identity;
 pub(crate) mod incarnations;
-mod journal_position;
+pub(crate) mod journal_position;
 pub(crate) mod journal_skip;
 mod journal_starts;
 mod kafka_directory;

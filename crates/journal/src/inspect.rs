@@ -90,7 +90,10 @@ impl fmt::Display for InspectItem {
             }
             Self::End { position } => write!(f, "  {position:>10} end"),
             Self::EarlyEnd { position } => {
-                write!(f, "  {position:>10} DAMAGED: the file is shortened, or its end is damaged")
+                write!(
+                    f,
+                    "  {position:>10} DAMAGED: the file is shortened or outdated, or its end is damaged"
+                )
             }
             Self::MissingFile { reason } => write!(f, "DAMAGED: {reason}"),
         }
@@ -98,7 +101,8 @@ impl fmt::Display for InspectItem {
 }
 
 /// Passes everything in the journal's directory to `visit`, file by file. Changes nothing, and
-/// accepts the files of any cluster and node.
+/// accepts the files of any cluster and node. For `durable_group`, see
+/// [`JournalOptions::durable_group`](crate::JournalOptions::durable_group).
 ///
 /// # Errors
 ///
@@ -106,6 +110,7 @@ impl fmt::Display for InspectItem {
 pub fn inspect(
     disk: &dyn Disk,
     dir: &Path,
+    durable_group: u64,
     visit: &mut dyn FnMut(InspectItem),
 ) -> Result<(), JournalOpenError> {
     let mark = StoredMark::read(disk, dir)?;
@@ -127,7 +132,8 @@ pub fn inspect(
         if let HeaderBlock::Valid(header) = slot.block {
             let is_newest = newest == Some(header);
             let end = if is_newest { mark.expected_end(&header) } else { ExpectedEnd::Unknown };
-            inspect_groups(disk, &slot.path, header, end, visit)
+            let least_group = if is_newest { durable_group } else { 0 };
+            inspect_groups(disk, &slot.path, header, end, least_group, visit)
                 .map_err(|error| JournalOpenError::Io { path: slot.path.clone(), error })?;
         }
     }
@@ -159,7 +165,7 @@ pub fn last_group(disk: &dyn Disk, dir: &Path) -> Result<u64, JournalOpenError> 
             last = number;
         }
     };
-    inspect_groups(disk, &path, header, ExpectedEnd::Unknown, &mut visit)
+    inspect_groups(disk, &path, header, ExpectedEnd::Unknown, 0, &mut visit)
         .map_err(|error| JournalOpenError::Io { path, error })?;
     Ok(last)
 }
@@ -178,15 +184,18 @@ fn inspect_groups(
     path: &Path,
     header: FileHeader,
     expected_end: ExpectedEnd,
+    durable_group: u64,
     visit: &mut dyn FnMut(InspectItem),
 ) -> io::Result<()> {
     let mut reader = FileReader::open(disk, path, header)?;
     let (mut position, mut number) = (HEADER_BYTES, header.first_group);
+    let mut last_group = header.previous_last_group;
     loop {
         if let Some(group) = reader.group(position, number)? {
             let entries = group.entries.iter().map(describe_entry).collect();
             let (bytes, in_flight) = (group.header.padded(), group.header.in_flight);
             visit(InspectItem::Group { number, position, bytes, in_flight, entries });
+            last_group = number;
             (position, number) = (position + bytes, number + 1);
             continue;
         }
@@ -195,7 +204,9 @@ fn inspect_groups(
                 visit(InspectItem::Gap { position, later });
                 (position, number) = (later, group);
             }
-            _ if expected_end.is_missed(&mut reader, position, number)? => {
+            _ if last_group < durable_group
+                || expected_end.is_missed(&mut reader, position, number)? =>
+            {
                 visit(InspectItem::EarlyEnd { position });
                 return Ok(());
             }

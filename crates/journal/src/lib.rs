@@ -14,6 +14,7 @@
 //! - Files are recycled strictly oldest first, and only after a durable header names a newer file
 //!   as the oldest live one.
 //! - A journal whose newest file is missing or shortened is damaged, and not taken for one after a crash.
+//!   So is one that lacks [`JournalOptions::durable_group`].
 //! - After a failed sync the journal begins and reports no further group.
 //!
 //! # Not here

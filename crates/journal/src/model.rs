@@ -655,6 +655,8 @@ impl ModelTest {
 
     fn crash_with(&mut self, kind: CrashKind) {
         if let Some(writer) = self.writer.take() {
+            // The newest value that a node can have noted, which must not make any crash look like damage.
+            self.options.durable_group = writer.journal().last_durable_group();
             let stats = writer.journal().stats();
             self.counts.files_recycled += stats.files_recycled;
             self.counts.flush_records_repeated += stats.flush_records_repeated;

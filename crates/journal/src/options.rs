@@ -47,6 +47,9 @@ pub struct JournalOptions {
     pub format: JournalFormat,
     /// When batches are compressed, if the format permits it.
     pub compression: JournalCompression,
+    /// A value of [`Journal::last_durable_group`](crate::Journal::last_durable_group) that was stored outside `dir`, or 0.
+    /// A journal that ends before this group is damaged. An earlier copy of `dir` cannot show that by itself.
+    pub durable_group: u64,
     /// From [`SkipPlan::trial`](crate::SkipPlan::trial): recovery skips this damage and changes no file. Such a journal
     /// must not be started or stepped.
     pub trial: Option<AcceptedDamage>,
@@ -89,6 +92,7 @@ impl JournalOptions {
             } else {
                 JournalCompression::WhileSaturated
             },
+            durable_group: 0,
             trial: None,
         }
     }

@@ -26,6 +26,9 @@ const PARALLEL_FILES: usize = 2;
 /// The reason of damage that only the end mark shows.
 const ENDS_EARLY: &str = "the newest file is shortened, or its end is damaged; if this directory is a copy, copy it \
                           again from the stopped node";
+/// The reason of damage that only [`JournalOptions::durable_group`] shows.
+const IS_OUTDATED: &str = "it lacks its last records, so it is an outdated copy, or its end is damaged; if you still \
+                           have the original, use that instead";
 
 /// One of the last valid groups, which recovery writes again.
 struct LastGroup {
@@ -66,6 +69,8 @@ struct FileScanJob<'a> {
     last_group: Option<u64>,
     /// Used only without a newer file.
     expected_end: ExpectedEnd,
+    /// See [`JournalOptions::durable_group`]. Used only without a newer file.
+    durable_group: u64,
     /// Whether to replay valid groups that were accepted as damage.
     restores: bool,
     /// See [`AcceptedDamage::uses_later_mappings`].
@@ -86,7 +91,7 @@ struct FileScan {
     bytes_read: u64,
     restored: Vec<Damage>,
     damaged_groups: Vec<(Damage, bool)>,
-    /// The number of the group at which the newest file ends too early, by accepted damage.
+    /// The last group that is known to be lost, if the newest file ends too early, by accepted damage.
     lost_group: Option<u64>,
 }
 
@@ -128,7 +133,10 @@ fn scan_files(
         restored: Vec::new(),
         skipped: directory.skipped,
         damaged_groups: Vec::new(),
-        last_group_number: files.first().map_or(0, |oldest| oldest.header.previous_last_group),
+        // A journal that has lost all its files continues above the durable group, which then is no damage again.
+        last_group_number: files
+            .first()
+            .map_or(options.durable_group, |oldest| oldest.header.previous_last_group),
         last_groups: VecDeque::new(),
         directory,
     };
@@ -139,6 +147,7 @@ fn scan_files(
         file,
         last_group,
         expected_end: end_mark.expected_end(&file.header),
+        durable_group: options.durable_group,
         restores,
         uses_later_mappings,
     });
@@ -199,18 +208,23 @@ fn scan_file(
             continue;
         }
         // The next group is missing or invalid. In the newest file this is a torn write, unless a
-        // later group or the end mark shows that this one can have been durable.
+        // later group, the end mark or the durable group shows that this one can have been durable.
         let later = reader.find_later_group(position, last_group).map_err(io)?;
         let was_durable = end.is_some()
             || (later.is_some() && reader.was_durable(position, number).map_err(io)?);
-        if !was_durable && !job.expected_end.is_missed(&mut reader, position, number).map_err(io)? {
+        let reason = if was_durable {
+            "a durable group is damaged"
+        } else if job.expected_end.is_missed(&mut reader, position, number).map_err(io)? {
+            ENDS_EARLY
+        } else if last_group < job.durable_group {
+            IS_OUTDATED
+        } else {
             if later.is_some() {
                 tracing::warn!(path = ?file.path, position, "journal groups in flight after a torn one are discarded");
             }
             break;
-        }
+        };
         if !is_accepted && !accepted.salvages(damage) {
-            let reason = if was_durable { "a durable group is damaged" } else { ENDS_EARLY };
             return Err(JournalOpenError::Corrupt { path: file.path.clone(), damage, reason });
         }
 
@@ -231,7 +245,8 @@ fn scan_file(
         match later {
             Some(later) => (position, number) = later,
             None => {
-                scan.lost_group = end.is_none().then_some(number);
+                // The writer continues above the durable group, so that its number stays true.
+                scan.lost_group = end.is_none().then_some(number.max(job.durable_group));
                 break;
             }
         }
@@ -411,8 +426,9 @@ impl JournalScan {
             next_slot: self.directory.next_slot,
             next_sequence,
             last_group: self.last_group_number,
-            next_group: newest
-                .map_or(1, |header| torn_group + header.format().groups_in_flight_max() as u64),
+            next_group: newest.map_or(torn_group, |header| {
+                torn_group + header.format().groups_in_flight_max() as u64
+            }),
         })
     }
 }

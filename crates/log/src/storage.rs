@@ -172,6 +172,8 @@ impl Storage {
         options.journal.data_dirs = vec![dir.to_owned()];
         options.journal.dir = dir.join(VOLUME_JOURNAL);
         options.journal.directory_id = id;
+        // This journal is on the disk of its segments, and `volume_generations` reveals an earlier copy of both.
+        options.journal.durable_group = 0;
         options.journal.format = chronik_journal::JournalFormat::V3;
         options
     }

@@ -9,7 +9,7 @@ use std::{
 
 use chronik_broker::{
     JournalSkip, MetaProperties, VOLUME_JOURNAL, find_journal, find_primary_directory,
-    rebuild_flush_records,
+    noted_durable_group, rebuild_flush_records,
 };
 use chronik_cli::{Exit, JournalCommand, NodeArgs, print_error};
 use chronik_config::NodeConfig;
@@ -73,11 +73,15 @@ pub(crate) fn run(command: &JournalCommand) -> Exit {
 
 fn inspect(disk: &dyn Disk, node: &NodeArgs) -> Result<(), JournalError> {
     let (config, dir) = journal(disk, node)?;
+    // The journal of a lost primary directory can still be listed.
+    let primary = find_primary_directory(disk, &config.log_dirs, config.journal.dir.as_deref());
+    let durable_group = primary.map_or(Ok(0), |(data, _)| noted_durable_group(disk, &data))?;
+    let others = volumes(disk, &config).map(|data| (data.join(VOLUME_JOURNAL), 0));
+
     let mut out = BufWriter::new(io::stdout().lock());
     let mut open = true;
-    for dir in [dir].into_iter().chain(volumes(disk, &config).map(|data| data.join(VOLUME_JOURNAL)))
-    {
-        chronik_journal::inspect(disk, &dir, &mut |item| {
+    for (dir, durable_group) in [(dir, durable_group)].into_iter().chain(others) {
+        chronik_journal::inspect(disk, &dir, durable_group, &mut |item| {
             // A closed pipe, as with `head`, is not an error.
             open = open && writeln!(out, "{item}").is_ok();
         })?;
@@ -125,8 +129,9 @@ fn find_damage(
     dir: PathBuf,
 ) -> Result<Vec<SkipPlan>, JournalError> {
     let disk = &*env.disk;
-    let (data, _) = find_primary_directory(disk, &config.log_dirs, config.journal.dir.as_deref())?;
-    let lock = data.join(LOCK);
+    let (primary, _) =
+        find_primary_directory(disk, &config.log_dirs, config.journal.dir.as_deref())?;
+    let lock = primary.join(LOCK);
     let _locked = disk.lock_exclusive(&lock).map_err(|error| match error.kind() {
         io::ErrorKind::WouldBlock => JournalError::Running(lock.clone()),
         _ => JournalError::Io { path: lock.clone(), error },
@@ -137,7 +142,7 @@ fn find_damage(
     let shared: Vec<PathBuf> = config.log_dirs.iter().filter(shares_journal).cloned().collect();
     let others =
         volumes(disk, config).map(|data| (data, data.join(VOLUME_JOURNAL), vec![data.clone()]));
-    for (data, dir, data_dirs) in [(&data, dir, shared)].into_iter().chain(others) {
+    for (data, dir, data_dirs) in [(&primary, dir, shared)].into_iter().chain(others) {
         let properties = MetaProperties::read(disk, data)?;
         // The journal would only say that it belongs to another node, which suggests swapped disks.
         if let Some(found) = &properties
@@ -158,6 +163,9 @@ fn find_damage(
             chronik_journal::JournalOptions::new(dir, cluster_id, config.node_id, directory_id);
         options.file_bytes = config.journal.file_bytes;
         options.max_bytes = config.journal.max_bytes;
+        if *data == primary {
+            options.durable_group = noted_durable_group(disk, data)?;
+        }
         journals.push(SkipPlan::new(disk, &options, &|logs| {
             rebuild_flush_records(env, &data_dirs, logs).map_err(io::Error::other)
         })?);

@@ -376,6 +376,57 @@ fn a_copy_from_before_a_crash_is_refused_in_another_place() {
 }
 
 #[test]
+fn a_snapshot_in_the_place_of_the_journal_is_refused_and_its_skip_keeps_the_segments() {
+    const JOURNAL: &str = "journal.dir=fast";
+    // The snapshot is from the run that has crashed, or from the one before.
+    for is_of_earlier_run in [false, true] {
+        let machine = Machine(Directory::new("dir-restored-journal"));
+        let admin = format!("127.0.0.1:{}", free_port());
+        let start = || machine.start("a", &[JOURNAL, &format!("admin.listener={admin}")]);
+        let count = |node: &Node| machine.run(node, "chronik consume orders --all").lines().count();
+        let mut node = start();
+        machine.run(&node, "chronik topic create orders -p 1 && seq 100 | chronik produce orders");
+        machine.shell(&format!("kill -STOP {0}; cp -a fast snapshot; kill -CONT {0}", node.id()));
+        if is_of_earlier_run {
+            drop(node);
+            node = start();
+        }
+
+        machine.run(&node, "seq 101 200 | chronik produce orders");
+        chronik_env::http::post_form(&format!("http://{admin}/flush"), None, "").unwrap();
+        let noted = machine.shell("cat a/journal-position");
+        machine.run(&node, "chronik produce orders only-in-the-journal");
+        wait_until("a later position", || machine.shell("cat a/journal-position") != noted);
+        drop(node);
+
+        machine.shell("mv fast original; cp -a snapshot fast");
+        if is_of_earlier_run {
+            machine.refuses("a", &[JOURNAL], "if that one is lost, remove a/journal-starts");
+            machine.shell("rm a/journal-starts");
+        }
+        machine.refuses("a", &[JOURNAL], "if you still have the original, use that instead");
+        // The first remedy, on a copy of the node.
+        machine.shell("cp -a a second");
+        assert_eq!(count(&machine.start("second", &["journal.dir=original"])), 201);
+
+        let journal = |verb| {
+            let program = env!("CARGO_BIN_EXE_chronik");
+            machine.shell(&format!(
+                "env -i {program} journal {verb} --data-dir a --override {JOURNAL}"
+            ))
+        };
+        assert!(journal("inspect").contains("DAMAGED"));
+        assert!(journal("skip").contains("have the offsets below 200."));
+        for expected in [200, 201] {
+            let node = start();
+            assert_eq!(count(&node), expected);
+            machine.run(&node, "chronik produce orders later");
+            chronik_env::http::post_form(&format!("http://{admin}/flush"), None, "").unwrap();
+        }
+    }
+}
+
+#[test]
 fn a_second_journal_is_refused_until_it_is_removed() {
     const FILES: &str = "for name in journal metadata-snapshots incarnations features";
     let machine = Machine::with_records("dir-journals", &[]);

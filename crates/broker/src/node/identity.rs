@@ -101,19 +101,11 @@ pub enum IdentityError {
         configured: PathBuf,
     },
     /// A copy of this journal has been used since.
-    #[error("{} is an outdated copy of the journal, or lacks its file journal-starts; mount the disk of the one that was used last, and name it in journal.dir. Only if this is that one, remove {}; see docs/disks.md#move-the-journal", journal.display(), record.display())]
+    #[error("{} is an outdated copy of the journal, or lacks its file journal-starts; mount the disk of the one that was used last, and name it in journal.dir. Only if this is that one, or if that one is lost, remove {}; see docs/disks.md#move-the-journal", journal.display(), record.display())]
     OutdatedJournal {
         /// The directory of the journal.
         journal: PathBuf,
         /// The file that has recorded later starts.
-        record: PathBuf,
-    },
-    /// The journal has moved, and lacks groups that were durable.
-    #[error("{} is an outdated copy of the journal, and lacks its last records; use the original, or move it while the node is stopped; see docs/disks.md#move-the-journal. To give up those records, remove {}", copy.display(), record.display())]
-    ShortJournalCopy {
-        /// The directory of the journal.
-        copy: PathBuf,
-        /// The file that has recorded later groups.
         record: PathBuf,
     },
     /// `journal.dir` was copied before the last writes to its original.

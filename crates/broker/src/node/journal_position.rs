@@ -1,12 +1,13 @@
 //! The place and the last durable group of the journal, in the file `journal-position` of the primary directory.
 //!
-//! It reveals a journal that was copied while the node ran, and that is in another place at the next start. The count of
-//! stops (`journal_starts`) cannot do that after a crash, or on a full disk. Earlier releases ignore the file.
+//! It reveals a journal that was copied while the node ran, or restored from a snapshot: recovery takes a journal without
+//! that group for damaged. The count of stops (`journal_starts`) cannot do that after a crash, or on a full disk.
 //!
-//! **Invariant:** the file names only a durable group. So it needs no sync: an outdated content is still true.
+//! **Invariant:** the file names only a durable group, and after `journal skip` the journal continues above it. So the
+//! file needs no sync: an outdated content is still true.
 
 use std::io::{self, IoSlice};
-use std::path::{Path, PathBuf};
+use std::path::Path;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -20,12 +21,12 @@ use crate::node::start::{journal_dir, primary_dir};
 
 const FILE: &str = "journal-position";
 const KEY: &str = "position";
-/// A copy from this last time before a crash is not recognized.
+/// A copy from this last time before a crash of the process is not recognized.
 const INTERVAL: Duration = Duration::from_millis(250);
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 struct Position {
-    /// The checksum of the path of the journal.
+    /// The checksum of the path of the journal. Version 1 of the file has it, and only release 0.14.0 uses it.
     place: u32,
     group: u64,
 }
@@ -48,25 +49,15 @@ fn place_of(journal: &Path) -> u32 {
     crc32c(path.as_os_str().as_encoded_bytes())
 }
 
-/// Refuses a journal that has moved, and lacks a group that was durable. In its old place, recovery judges its damage.
-pub(super) fn check(
-    disk: &dyn Disk,
-    log_dirs: &[PathBuf],
-    journal: &Path,
-) -> Result<(), IdentityError> {
-    for dir in log_dirs {
-        let path = dir.join(FILE);
-        let noted = match versioned_text::read(disk, &path, Position::parse) {
-            Ok(mut lines) => lines.pop(),
-            Err(source) => return Err(IdentityError::Io { path, source }),
-        };
-        if let Some(noted) = noted.filter(|noted| noted.place != place_of(journal))
-            && chronik_journal::last_group(disk, journal)? < noted.group
-        {
-            return Err(IdentityError::ShortJournalCopy { copy: journal.to_owned(), record: path });
-        }
-    }
-    Ok(())
+/// The group that the journal of this primary directory must have; 0 if none is known.
+///
+/// # Errors
+/// When the file cannot be read.
+pub fn noted_durable_group(disk: &dyn Disk, primary: &Path) -> Result<u64, IdentityError> {
+    let path = primary.join(FILE);
+    let lines = versioned_text::read(disk, &path, Position::parse);
+    let noted = lines.map_err(|source| IdentityError::Io { path, source })?.pop();
+    Ok(noted.map_or(0, |noted| noted.group))
 }
 
 /// Keeps the file current until the node stops.
@@ -99,7 +90,27 @@ async fn note_positions(core: &Core) -> io::Result<()> {
 
 #[cfg(test)]
 mod tests {
+    use chronik_env::{CrashKind, SimDisk};
+
     use super::*;
+
+    #[test]
+    fn a_power_cut_leaves_no_group_that_was_not_noted() {
+        let primary = Path::new("/data");
+        let groups = [0, 999, 1_000, 1_009, 1_010];
+        for seed in 0..200 {
+            let disk = SimDisk::new(seed);
+            disk.create_dir_all_durably(primary).unwrap();
+            let file = disk.open(&primary.join(FILE), OpenMode::CREATE).unwrap();
+            for group in groups {
+                let content = Position { place: 1, group }.format();
+                file.write_all_at(&[IoSlice::new(&content)], 0).unwrap();
+            }
+
+            disk.crash(CrashKind::PowerCut);
+            assert!(groups.contains(&noted_durable_group(&disk, primary).unwrap()), "{seed}");
+        }
+    }
 
     #[test]
     fn the_file_matches_its_golden_file() {

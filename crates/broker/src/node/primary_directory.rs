@@ -11,7 +11,7 @@ use chronik_journal::FoundJournal;
 use crate::node::identity::IdentityError;
 use crate::node::meta_properties::MetaProperties;
 use crate::node::start::JOURNAL_DIR;
-use crate::node::{incarnations, journal_position, journal_starts};
+use crate::node::{incarnations, journal_starts};
 
 /// The journal of a node; `None` before it has written one. `configured` is `journal.dir`.
 ///
@@ -48,10 +48,7 @@ pub fn find_journal(
 
     match (journal, other) {
         (None, None) => Ok(None),
-        (Some(journal), None) => {
-            journal_position::check(disk, log_dirs, &journal.dir)?;
-            Ok(Some(journal))
-        }
+        (Some(journal), None) => Ok(Some(journal)),
         (Some(first), Some(second)) => Err(IdentityError::TwoJournals(first.dir, second.dir)),
         (None, Some(found)) => Err(IdentityError::JournalElsewhere {
             found: found.dir,

@@ -44,6 +44,7 @@ use crate::node::broker_lifecycle::{Lifecycle, RegistrationError};
 use crate::node::feature_levels::FeatureFile;
 use crate::node::identity::{self, DataDirectories, Identity, IdentityError};
 use crate::node::incarnations::Incarnations;
+use crate::node::journal_position::noted_durable_group;
 use crate::node::reserved_topics;
 use crate::node::volumes::Volumes;
 use crate::node::{Node, background, cordon, journal_starts, reserve};
@@ -241,10 +242,10 @@ impl Starting {
             let cached_topics = cached_topics::read(&*env.disk, primary_dir(&options))
                 .map_err(StartError::CachedTopics)?;
             let shared = self.data_directories.shared();
-            let (primary, completions, mut report) = Volume::open(
-                env.clone(),
-                storage_options(&options, shared, &identity, &self.features),
-            )?;
+            let mut storage_options = storage_options(&options, shared, &identity, &self.features);
+            storage_options.journal.durable_group =
+                noted_durable_group(&*env.disk, primary_dir(&options))?;
+            let (primary, completions, mut report) = Volume::open(env.clone(), storage_options)?;
             let storage = Storage::new(primary.clone());
             journal_starts::count(
                 &*env.disk,

@@ -23,6 +23,7 @@ use chronik_types::{BrokerId, DirectoryId, TopicPartition};
 
 use crate::node::feature_levels::FeatureFile;
 use crate::node::identity::{DataDirectories, IdentityError};
+use crate::node::journal_position::noted_durable_group;
 use crate::node::start::{JOURNAL_DIR, SNAPSHOT_DIR};
 
 /// Why the metadata of a stopped node cannot be read or recovered. Nothing has changed.
@@ -113,6 +114,7 @@ impl StoppedNode {
 
         let mut journal = JournalOptions::new(journal_dir.clone(), cluster_id, node_id, directory);
         journal.direct = config.journal.direct_io;
+        journal.durable_group = noted_durable_group(&*env.disk, &primary)?;
         journal.trial = skip.map(SkipPlan::trial);
         let options = chronik_log::Options::new(shared, journal);
         // A journal that is not stepped writes nothing.

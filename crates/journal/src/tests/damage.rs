@@ -224,7 +224,7 @@ fn inspection_lists_every_group_and_the_damage() {
     let (test, _) = three_groups();
     let listing = || {
         let mut lines = String::new();
-        inspect(&test.disk, &test.options.dir, &mut |item: InspectItem| {
+        inspect(&test.disk, &test.options.dir, 0, &mut |item: InspectItem| {
             lines += &format!("{item}\n");
         })
         .unwrap();
@@ -270,7 +270,7 @@ proptest! {
         for (position, mask) in changes {
             test.disk.flip_bits(&file(), position, mask).unwrap();
         }
-        let _ = inspect(&test.disk, &test.options.dir, &mut |_| {});
+        let _ = inspect(&test.disk, &test.options.dir, 0, &mut |_| {});
         if let Ok((recovery, _)) = test.try_open() {
             for (_, record) in recovery.logs.get(&log).map_or(&[][..], |log| &log.records) {
                 let JournalRecord::Append { base_offset, batch: found, .. } = record else {

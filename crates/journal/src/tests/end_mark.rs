@@ -1,4 +1,4 @@
-//! Tests of incomplete copies of a journal, which must not pass for a crash.
+//! Tests of incomplete and outdated copies of a journal, which must not pass for a crash.
 
 use std::io::IoSlice;
 use std::path::PathBuf;
@@ -52,7 +52,7 @@ fn remove(test: &TestJournal, path: &std::path::Path) {
 fn outcome(test: &TestJournal, log: LogId) -> Result<usize, Damage> {
     let mut is_marked = false;
     let mut visit = |item: InspectItem| is_marked |= item.to_string().contains("DAMAGED");
-    inspect(&test.disk, &test.options.dir, &mut visit).unwrap();
+    inspect(&test.disk, &test.options.dir, test.options.durable_group, &mut visit).unwrap();
 
     let outcome = match test.try_open() {
         Ok((recovery, _)) => Ok(recovery.logs[&log].records.len()),
@@ -170,4 +170,66 @@ fn after_a_skip_each_recovery_has_the_same_gap_and_the_later_records() {
             assert_eq!(skip_damage(&test.disk, &test.options).unwrap(), []);
         }
     }
+}
+
+/// The paths and the content of all files of the journal.
+fn snapshot(test: &TestJournal) -> Vec<(PathBuf, Vec<u8>)> {
+    let dir = &test.options.dir;
+    let paths = test.disk.read_dir(dir).unwrap().into_iter().map(|entry| dir.join(entry.name));
+    paths.map(|path| (path.clone(), test.disk.read(&path, u64::MAX).unwrap())).collect()
+}
+
+/// Replaces the journal of a crashed node by `files`. The node has noted its last durable group elsewhere.
+fn restore(test: &mut TestJournal, files: &[(PathBuf, Vec<u8>)]) {
+    test.options.durable_group = test.journal().last_durable_group();
+    test.disk.crash(CrashKind::PowerCut);
+    for (path, _) in snapshot(test) {
+        remove(test, &path);
+    }
+    for (path, bytes) in files {
+        test.disk.write_atomically(path, bytes).unwrap();
+    }
+}
+
+#[test]
+fn an_earlier_snapshot_is_damage_until_it_is_skipped() {
+    // The snapshot lacks one group, several, or whole files.
+    for later in [1, 2, 9] {
+        for end in [None, Some(ENDINGS[0]), Some(ENDINGS[3])] {
+            let (mut test, log) = two_files(JournalFormat::V5);
+            if let Some(end) = end {
+                end(&mut test);
+            }
+            let files = snapshot(&test);
+            if end.is_some() {
+                test.reopen(CrashKind::Process);
+            }
+            write(&mut test, log, 6..6 + later);
+            restore(&mut test, &files);
+
+            assert!(matches!(outcome(&test, log), Err(Damage::Group { file: 2, .. })));
+            assert!(snapshot(&test) == files, "a refused start has changed a file");
+            assert_eq!(skip_damage(&test.disk, &test.options).unwrap().len(), 1);
+
+            // A power cut can undo each later change of the noted group.
+            for written in 6..8 {
+                test.reopen(CrashKind::Process);
+                let recovery = test.reopen(CrashKind::PowerCut);
+                assert!(recovery.lossy && recovery.has_gaps && !recovery.clean);
+                assert_eq!(recovery.logs[&log].records.len() as i64, written);
+                write(&mut test, log, written..written + 1);
+            }
+            assert_eq!(skip_damage(&test.disk, &test.options).unwrap(), []);
+        }
+    }
+}
+
+#[test]
+fn a_journal_without_files_continues_above_the_durable_group() {
+    let (mut test, _) = two_files(JournalFormat::V5);
+    restore(&mut test, &[]);
+    test.reopen(CrashKind::PowerCut);
+    let log = test.new_log();
+    write(&mut test, log, 0..1);
+    assert_eq!(test.reopen(CrashKind::PowerCut).logs[&log].records.len(), 1);
 }

@@ -106,7 +106,7 @@ fn an_invalid_group_is_damage_only_if_a_later_one_names_it_as_durable() {
         test.disk.crash(CrashKind::PowerCut);
         test.disk.flip_bits(Path::new(FIRST_FILE), u64::from(HEADER_BYTES) + 70, 1).unwrap();
         let mut items = Vec::new();
-        inspect(&test.disk, &test.options.dir, &mut |item| items.push(item)).unwrap();
+        inspect(&test.disk, &test.options.dir, 0, &mut |item| items.push(item)).unwrap();
         let position = HEADER_BYTES;
         let later = 2 * HEADER_BYTES;
         let expected = if has_proof {

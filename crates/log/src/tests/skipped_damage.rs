@@ -37,7 +37,7 @@ fn a_log_without_its_first_entries_starts_empty_and_keeps_its_segments_aside() {
             }
             _ => {}
         };
-        inspect(&disk, &options.dir, &mut visit).unwrap();
+        inspect(&disk, &options.dir, 0, &mut visit).unwrap();
         groups.sort();
         groups.pop();
         for (_, file, position) in groups {

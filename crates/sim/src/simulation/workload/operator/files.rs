@@ -84,7 +84,7 @@ pub fn damage_journal(machine: &Machine, rng: &Rng) {
         _ => {}
     };
     let disk = machine.disk.borrow().clone();
-    chronik_journal::inspect(&disk, Path::new(JOURNAL_DIR), &mut visit).expect("the disk works");
+    chronik_journal::inspect(&disk, Path::new(JOURNAL_DIR), 0, &mut visit).expect("the disk works");
     groups.sort();
     // Damage in the last group, or one in flight with it, looks like a write that a crash has interrupted.
     groups.retain(|(number, ..)| *number < proven_below);
