@@ -1,6 +1,7 @@
 """Disk fault tests of the real binary: failed syncs, full filesystem, damaged files, second process."""
 
 import os
+import shutil
 import struct
 import time
 from contextlib import contextmanager
@@ -219,6 +220,33 @@ def test_a_disk_at_its_floor_refuses_writes_only(workspace):
 
 def test_a_disk_without_any_space_refuses_writes_only(workspace):
     full_disk(workspace, leave=0)
+
+
+def use_all_inodes(folder):
+    folder.mkdir()
+    for number in range(os.statvfs(folder).f_ffree):
+        (folder / str(number)).touch()
+
+
+def test_a_disk_without_inodes_is_reported_as_full(workspace):
+    disk = LoopDisk(workspace.dir, "disk", 400)
+    with Cluster(workspace.dir, 1) as cluster:
+        [node] = cluster.nodes
+        node.settings.update(SMALL_JOURNAL)
+        node.data = disk.path / "data"
+        cluster.start()
+        cluster.run("topic", "create", "orders", "-p", 1)
+        cluster.run("produce", "orders", "before")
+        cluster.await_health()
+
+        use_all_inodes(disk.path / "other")
+        await_state("the problem", lambda: "has run out of inodes" in cluster.attempt("cluster", "health").stdout, STATE_TIMEOUT_S)
+        cluster.refused("--timeout", "1s", "produce", "orders", "refused")
+
+        shutil.rmtree(disk.path / "other")
+        cluster.await_health()
+        cluster.run("produce", "orders", "after")
+        assert cluster.run("consume", "orders", "--all").split() == ["before", "after"]
 
 
 class ThreeNodes(Cluster):

@@ -78,6 +78,15 @@ pub struct DirEntry {
     pub len: u64,
 }
 
+/// The inodes of a filesystem. Each file and each directory needs one.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct Inodes {
+    /// Those that are not in use.
+    pub free: u64,
+    /// All of them.
+    pub total: u64,
+}
+
 /// An exclusive lock on a file, held until dropped.
 pub trait DiskLock: Send + Sync {
     /// Whether the path of the lock names no file or another one by now, as after an unmount. `false` if that is unknown.
@@ -185,6 +194,9 @@ pub trait Disk: Send + Sync {
     ///
     /// The error of the operating system.
     fn total_bytes(&self, path: &Path) -> io::Result<u64>;
+
+    /// The inodes of the filesystem of `path`; `None` if they have no limit, or if their numbers are unknown.
+    fn inodes(&self, path: &Path) -> Option<Inodes>;
 
     /// A number that identifies the filesystem of `path` while it is mounted; `None` if it is unknown.
     fn device(&self, _path: &Path) -> Option<u64> {

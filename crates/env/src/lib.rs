@@ -44,7 +44,8 @@ pub use child::{Child, ChildKind};
 pub use clock::{Clock, ManualClock, RealClock, SimClock};
 pub use decompression::DecompressionBudget;
 pub use disk::{
-    DIRECT_ALIGNMENT, DirEntry, Disk, DiskFile, DiskLock, FileAccess, NAME_BYTES_MAX, OpenMode,
+    DIRECT_ALIGNMENT, DirEntry, Disk, DiskFile, DiskLock, FileAccess, Inodes, NAME_BYTES_MAX,
+    OpenMode,
 };
 pub use io_wake::wake_through_io;
 pub use log_limit::LogLimit;

@@ -11,7 +11,7 @@ use std::fs::File;
 use std::io;
 use std::ops::Range;
 use std::os::fd::{BorrowedFd, OwnedFd};
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 use std::sync::LazyLock;
 use std::time::Duration;
 
@@ -21,6 +21,7 @@ use rustix::time::{ClockId, clock_gettime};
 #[cfg(target_os = "linux")]
 pub(crate) use self::linux::Linux;
 pub(crate) use self::portable::Portable;
+use crate::Inodes;
 
 /// The variable that selects the fallbacks in a debug build.
 pub(crate) const FORCE_PORTABLE: &str = "CHRONIK_PORTABLE";
@@ -48,6 +49,9 @@ pub(crate) trait Platform: Sync {
 
     /// Starts to write the dirty pages in `range`, where the system can. This makes nothing durable.
     fn start_writeback(&self, file: &File, range: Range<u64>);
+
+    /// See [`Disk::inodes`](crate::Disk::inodes).
+    fn inodes(&self, path: &Path) -> Option<Inodes>;
 
     /// A non-blocking descriptor for which each write of 8 bytes is a new event.
     fn event_descriptor(&self) -> io::Result<OwnedFd>;

@@ -10,6 +10,7 @@ use chronik_types::TopicPartition;
 use crate::crc::crc32c;
 use crate::entry;
 use crate::frame::BLOCK_BYTES;
+use crate::free_space::{DiskResource, FullDisk};
 use crate::shared::{JournalShared, RunState, SubmissionContent};
 use crate::{
     BulkBudget, JournalCompression, JournalFormat, JournalRecord, JournalStats, LogId, Reservation,
@@ -69,6 +70,13 @@ impl Journal {
     #[must_use]
     pub fn dir_with_less_free(&self, bytes: u64) -> Option<PathBuf> {
         self.shared.dir_with_less_free(bytes)
+    }
+
+    /// The first directory, of the journal or of the data, whose filesystem is below the floor of its bytes or inodes.
+    /// Of the resource that it has `lacked` so far, it needs a quarter more.
+    #[must_use]
+    pub fn full_disk(&self, lacked: Option<DiskResource>) -> Option<FullDisk> {
+        self.shared.full_disk(lacked)
     }
 
     /// Ignores the free space of a directory to which no more records of this journal are flushed.

@@ -1,15 +1,11 @@
 //! Admission: reservations of journal space, with a limit for each class of writes.
 
-use std::path::PathBuf;
 use std::sync::Arc;
-use std::time::Duration;
 
 use crate::JournalOptions;
 use crate::frame::BLOCK_BYTES;
 use crate::shared::{JournalShared, RunState, SubmissionQueue};
 
-/// Interval between checks of the filesystem's free space.
-pub const FREE_SPACE_CHECK_INTERVAL: Duration = Duration::from_millis(250);
 /// Upper bound for the bytes of a submission without its batches: frame, mapping and entries.
 const OVERHEAD_BYTES: u64 = 512;
 
@@ -37,7 +33,7 @@ pub enum ReserveError {
     /// The journal's files are full until older data is flushed. Temporary.
     #[error("the journal is full until older data is flushed; see journal.max.bytes")]
     JournalFull,
-    /// The filesystem's free space is below the limit, or a write waits for space. Temporary.
+    /// The filesystem's free bytes or inodes are below their floor, or a write waits for space. Temporary.
     #[error("the disk is full")]
     DiskFull,
     /// Larger than [`crate::submission_bytes_max`]. Permanent.
@@ -155,23 +151,6 @@ impl JournalShared {
     /// The size limit of a submission.
     pub fn submission_bytes_max(&self) -> u64 {
         crate::submission_bytes_max(self.options.max_bytes)
-    }
-
-    pub fn dir_with_less_free(&self, bytes: u64) -> Option<PathBuf> {
-        let data_dirs = self.data_dirs.lock().clone();
-        let mut dirs = data_dirs.into_iter().chain([self.options.dir.clone()]);
-        dirs.find(|dir| self.disk.free_bytes(dir).is_ok_and(|free| free < bytes))
-    }
-
-    /// Updates `disk_low` after [`FREE_SPACE_CHECK_INTERVAL`]. A filesystem that hangs blocks only one caller.
-    pub fn check_free_space(&self) {
-        let now = self.clock.monotonic();
-        let Some(mut checked_at) = self.disk_checked_at.try_lock() else { return };
-        if checked_at.is_none_or(|at| now.since(at) >= FREE_SPACE_CHECK_INTERVAL) {
-            let low = self.dir_with_less_free(self.options.free_bytes_floor);
-            self.queue.lock().disk_low = low.is_some();
-            *checked_at = Some(self.clock.monotonic());
-        }
     }
 }
 

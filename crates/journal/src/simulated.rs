@@ -13,10 +13,10 @@ use parking_lot::Mutex;
 use tokio::sync::Notify;
 use tokio::time::timeout;
 
+use crate::free_space::FREE_SPACE_CHECK_INTERVAL;
 use crate::group_write::GroupWrite;
 use crate::open::OpenedJournal;
 use crate::pacing::Pause;
-use crate::reservation::FREE_SPACE_CHECK_INTERVAL;
 use crate::shared::JournalShared;
 use crate::writer::{JournalWriter, StepOutcome};
 use crate::{DurableSink, Journal};

@@ -9,10 +9,10 @@ use std::time::Duration;
 
 use parking_lot::{Condvar, Mutex};
 
+use crate::free_space::FREE_SPACE_CHECK_INTERVAL;
 use crate::group_write::GroupWrite;
 use crate::open::OpenedJournal;
 use crate::pacing::Pause;
-use crate::reservation::FREE_SPACE_CHECK_INTERVAL;
 use crate::shared::JournalShared;
 use crate::writer::JournalWriter;
 use crate::{DurableSink, Journal};

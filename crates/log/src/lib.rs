@@ -85,6 +85,7 @@ mod write_caching;
 
 pub use admission::AppendPermit;
 pub use append::{AppendInfo, AppendOrigin, MarkerChecks};
+pub use chronik_journal::{DiskResource, FullDisk};
 pub use cleanup_failures::CleanupFailure;
 pub use compaction::{Compaction, CompactionOptions, CompactionStep, PurgeHold};
 pub use completions::JournalCompletions;

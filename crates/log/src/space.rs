@@ -1,7 +1,9 @@
 //! Free space: whether a disk of a volume is full.
 
 use std::io::ErrorKind;
-use std::path::{Path, PathBuf};
+use std::path::Path;
+
+use chronik_journal::{DiskResource, FullDisk};
 
 use crate::error::DiskError;
 use crate::volume::{SharedVolume, Volume};
@@ -39,22 +41,31 @@ impl Volume {
 
     /// The directory whose disk is full: a data directory, or that of the journal.
     ///
-    /// A disk becomes full below `journal.free.bytes.floor`, and stays full until it has a quarter more.
+    /// A disk becomes full below the floor of its bytes or inodes, and stays full until it has a quarter more.
     /// Otherwise the records that its replicas have missed would fill it again at once, and leaders would
     /// change back and forth.
     #[must_use]
-    pub fn full_disk(&self) -> Option<PathBuf> {
+    pub fn full_disk(&self) -> Option<FullDisk> {
         let shared = &self.shared;
-        let journal = &shared.options.journal;
-        let floor = journal.free_bytes_floor;
-        let needed = if self.was_full() { floor.saturating_add(floor / 4) } else { floor };
-        let waiting = || shared.journal.is_waiting_for_space().then(|| journal.dir.clone());
-        let now = shared.journal.dir_with_less_free(needed).or_else(waiting);
+        let lacked = shared.full_disk.lock().as_ref().map(|full| full.lacks);
+        let waiting = || {
+            let dir = shared.options.journal.dir.clone();
+            shared
+                .journal
+                .is_waiting_for_space()
+                .then_some(FullDisk { dir, lacks: DiskResource::Bytes })
+        };
+        let now = shared.journal.full_disk(lacked).or_else(waiting);
 
         let mut full = shared.full_disk.lock();
         match (&*full, &now) {
-            (None, Some(dir)) => tracing::warn!(?dir, "disk is full; see journal.free.bytes.floor"),
-            (Some(dir), None) => tracing::info!(?dir, "disk has space again"),
+            (None, Some(FullDisk { dir, lacks: DiskResource::Bytes })) => {
+                tracing::warn!(?dir, "disk is full; see journal.free.bytes.floor");
+            }
+            (None, Some(FullDisk { dir, lacks: DiskResource::Inodes })) => {
+                tracing::warn!(?dir, "disk is full: it has too few free inodes; see `df -i`");
+            }
+            (Some(FullDisk { dir, .. }), None) => tracing::info!(?dir, "disk has space again"),
             _ => {}
         }
         full.clone_from(&now);

@@ -28,6 +28,7 @@ use parking_lot::{Mutex, RwLock, RwLockWriteGuard};
 
 pub use self::replica_permits::ReplicaPermits;
 pub use self::separation::SeparationError;
+use crate::FullDisk;
 use crate::cleanup_failures::CleanupFailure;
 use crate::completions::JournalCompletions;
 use crate::config::{LogConfig, Options};
@@ -437,7 +438,7 @@ impl Storage {
 
     /// [`Volume::full_disk`] of each volume that is not offline.
     #[must_use]
-    pub fn full_disks(&self) -> Vec<PathBuf> {
+    pub fn full_disks(&self) -> Vec<FullDisk> {
         self.online().filter_map(|volume| volume.full_disk()).collect()
     }
 

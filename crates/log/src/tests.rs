@@ -6,6 +6,7 @@ mod derived_files;
 mod dir_moves;
 mod flushing;
 mod golden;
+mod inodes;
 mod model;
 mod newer_format;
 mod reading;

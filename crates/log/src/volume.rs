@@ -22,8 +22,8 @@ use std::time::Duration;
 use bytes::Bytes;
 use chronik_env::{DiskLock, Env, LogLimit};
 use chronik_journal::{
-    FlushRecord, Journal, JournalRecord, JournalWriter, LogId, Lsn, RecoveredLog, Reservation,
-    ReserveError, WriteClass,
+    FlushRecord, FullDisk, Journal, JournalRecord, JournalWriter, LogId, Lsn, RecoveredLog,
+    Reservation, ReserveError, WriteClass,
 };
 use chronik_types::{Monotonic, Offset, TopicPartition};
 use parking_lot::{Mutex, RwLock};
@@ -174,7 +174,7 @@ pub(crate) struct SharedVolume {
     pub(crate) moving: Mutex<()>,
     pub(crate) move_requested: Arc<Notify>,
     /// The last result of [`Volume::full_disk`].
-    pub(crate) full_disk: Mutex<Option<PathBuf>>,
+    pub(crate) full_disk: Mutex<Option<FullDisk>>,
     flush_stall: Mutex<FlushStall>,
     current_file: AtomicU64,
     flush_needed: Notify,

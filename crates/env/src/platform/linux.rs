@@ -5,11 +5,11 @@ use std::io;
 use std::num::NonZeroU64;
 use std::ops::Range;
 use std::os::fd::{BorrowedFd, OwnedFd};
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 use std::time::Duration;
 
 use rustix::event::{EventfdFlags, PollFd, PollFlags, eventfd, poll};
-use rustix::fs::{Advice, OFlags, fadvise};
+use rustix::fs::{Advice, FsWord, OFlags, fadvise, statfs};
 use rustix::io::Errno;
 use rustix::process::{DumpableBehavior, Resource, set_dumpable_behavior, setpriority_process};
 use rustix::time::{
@@ -18,9 +18,14 @@ use rustix::time::{
 };
 
 use super::{Platform, Portable, lower_limit};
+use crate::Inodes;
 
 /// Priority of background threads. Other threads get ten times the share of a busy core.
 const BACKGROUND_NICE: i32 = 10;
+
+/// The magic numbers of ext2 to ext4, XFS, tmpfs and overlayfs, which can run out of inodes. Others have no limit, or
+/// can report placeholders: a FUSE or network filesystem can show no free inode while it creates files.
+const COUNT_INODES: [FsWord; 4] = [0xEF53, 0x5846_5342, 0x0102_1994, 0x794C_7630];
 
 pub(crate) struct Linux;
 
@@ -48,6 +53,11 @@ impl Platform for Linux {
         if len.is_some() {
             let _ = fadvise(file, range.start, len, Advice::DontNeed);
         }
+    }
+
+    fn inodes(&self, path: &Path) -> Option<Inodes> {
+        let stat = statfs(path).ok()?;
+        limited_inodes(stat.f_type, Inodes { free: stat.f_ffree, total: stat.f_files })
     }
 
     fn event_descriptor(&self) -> io::Result<OwnedFd> {
@@ -103,10 +113,31 @@ impl Platform for Linux {
     }
 }
 
+/// The inodes that a filesystem of this type has reported, if they are a limit. A tmpfs without one reports zeros.
+fn limited_inodes(filesystem: FsWord, reported: Inodes) -> Option<Inodes> {
+    (COUNT_INODES.contains(&filesystem) && reported.total > 0).then_some(reported)
+}
+
 /// Waits until the connection is closed. The kernel's signal for the end of a parent is no alternative: it is sent
 /// when the thread that started the child ends.
 fn exit_with_parent() {
     let connection = io::stdin();
     while poll(&mut [PollFd::new(&connection, PollFlags::HUP)], None) == Err(Errno::INTR) {}
     std::process::exit(0);
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn only_real_numbers_of_inodes_are_a_limit() {
+        const EXT4: FsWord = 0xEF53;
+        const TMPFS: FsWord = 0x0102_1994;
+        const FUSE: FsWord = 0x6573_5546;
+        let exhausted = Inodes { free: 0, total: 1_000 };
+        assert_eq!(limited_inodes(EXT4, exhausted), Some(exhausted));
+        assert_eq!(limited_inodes(FUSE, exhausted), None);
+        assert_eq!(limited_inodes(TMPFS, Inodes { free: 0, total: 0 }), None);
+    }
 }

@@ -4,13 +4,14 @@ use std::fs::File;
 use std::io::{self, ErrorKind};
 use std::ops::Range;
 use std::os::fd::{BorrowedFd, OwnedFd};
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 use std::process::Command;
 use std::time::Duration;
 
 use rustix::process::{Resource, getppid};
 
 use super::{Platform, lower_limit, resident_bytes};
+use crate::Inodes;
 
 /// The interval in which a child checks its memory and its parent.
 const WATCH_INTERVAL: Duration = Duration::from_millis(10);
@@ -40,6 +41,11 @@ impl Platform for Portable {
     }
 
     fn start_writeback(&self, _: &File, _: Range<u64>) {}
+
+    fn inodes(&self, _path: &Path) -> Option<Inodes> {
+        // APFS creates inodes as it needs them.
+        None
+    }
 
     fn event_descriptor(&self) -> io::Result<OwnedFd> {
         Err(ErrorKind::Unsupported.into())

@@ -15,7 +15,7 @@ use rustix::fs::FlockOperation;
 
 use self::descriptors::{READ_WAIT, WRITE_WAIT};
 use self::file::RealFile;
-use crate::{DirEntry, Disk, DiskFile, DiskLock, FileAccess, OpenMode, platform};
+use crate::{DirEntry, Disk, DiskFile, DiskLock, FileAccess, Inodes, OpenMode, platform};
 
 /// The filesystems of the real machine.
 #[derive(Clone, Copy, Debug, Default)]
@@ -136,6 +136,10 @@ impl Disk for RealDisk {
     fn total_bytes(&self, path: &Path) -> io::Result<u64> {
         let stat = rustix::fs::statvfs(path)?;
         Ok(stat.f_blocks.saturating_mul(stat.f_frsize))
+    }
+
+    fn inodes(&self, path: &Path) -> Option<Inodes> {
+        platform::current().inodes(path)
     }
 
     fn device(&self, path: &Path) -> Option<u64> {

@@ -34,7 +34,7 @@ pub use self::faults::{DiskCall, DiskCallKind, DiskFault};
 use self::file::SimFile;
 use self::file_content::FileContent;
 pub use self::latency::{DiskLatency, wait_for_disk_time};
-use crate::{DirEntry, Disk, DiskFile, DiskLock, FileAccess, OpenMode, Rng};
+use crate::{DirEntry, Disk, DiskFile, DiskLock, FileAccess, Inodes, OpenMode, Rng};
 
 /// Kind of a crash.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -61,6 +61,7 @@ pub(crate) struct DiskState {
     capacity: u64,
     /// See [`SimDisk::set_full_directory`].
     full_directory: Option<PathBuf>,
+    inodes: Option<Inodes>,
     refuses_direct_io: bool,
     locks: Vec<u64>,
     latency: DiskLatency,
@@ -128,6 +129,7 @@ impl SimDisk {
             generation: 0,
             capacity: u64::MAX,
             full_directory: None,
+            inodes: None,
             refuses_direct_io: false,
             locks: Vec::new(),
             latency: DiskLatency::default(),
@@ -191,6 +193,11 @@ impl SimDisk {
     /// Lets a directory report no free space, like a filesystem of its own. Its writes still succeed.
     pub fn set_full_directory(&self, directory: Option<&Path>) {
         self.state.lock().full_directory = directory.map(Path::to_owned);
+    }
+
+    /// Sets the inodes that the disk reports. Files can still be created.
+    pub fn set_inodes(&self, inodes: Option<Inodes>) {
+        self.state.lock().inodes = inodes;
     }
 
     /// Limits the total bytes of all files.
@@ -372,6 +379,10 @@ impl Disk for SimDisk {
     fn total_bytes(&self, path: &Path) -> io::Result<u64> {
         self.begin_path_call(DiskCallKind::FreeBytes, path)?;
         Ok(self.state.lock().capacity)
+    }
+
+    fn inodes(&self, _path: &Path) -> Option<Inodes> {
+        self.state.lock().inodes
     }
 
     fn lock_exclusive(&self, path: &Path) -> io::Result<Box<dyn DiskLock>> {

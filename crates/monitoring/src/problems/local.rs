@@ -8,7 +8,7 @@ use chronik_controller::{OverriddenSetting, StoredIn, overridden_settings};
 use chronik_core::controller::unclean_recovery::WaitingPartitions;
 use chronik_core::node::cleanup_pause;
 use chronik_core::problem::{Problem, by_count, name_nodes};
-use chronik_log::{Volume, VolumeHealth};
+use chronik_log::{DiskResource, Volume, VolumeHealth};
 use chronik_types::{BrokerId, Timestamp, TopicPartition};
 
 use super::kinds::{
@@ -300,8 +300,11 @@ fn disk_space(monitoring: &Monitoring) -> Vec<Problem> {
         let total = disk.total_bytes(directory).ok()?;
         // The storage knows which disks are full, because they stay so until they have a margin above the floor. The
         // path that it reports can be that of the journal within this directory.
-        let is_full = full.iter().any(|full| full.starts_with(directory));
-        let floor = if is_full { u64::MAX } else { options.free_bytes_floor };
+        let lacks = full.iter().find(|full| full.dir.starts_with(directory)).map(|full| full.lacks);
+        if lacks == Some(DiskResource::Inodes) {
+            return Some((free, no_inodes(options.node_id, directory, is_alone)));
+        }
+        let floor = if lacks.is_some() { u64::MAX } else { options.free_bytes_floor };
         let problem = space(options.node_id, directory, free, total, floor, is_alone)?;
         (problem.is(&DISK_FULL) || is_little(monitoring, free)).then_some((free, problem))
     });
@@ -338,8 +341,7 @@ pub fn space(
 ) -> Option<Problem> {
     let disk = format!("The disk of node {node} ({})", directory.display());
     if free < floor {
-        let scope = if is_alone { "" } else { " for the replicas there" };
-        let text = format!("{disk} is full, so the node accepts no records{scope}.");
+        let text = format!("{disk} is full, so {}.", refusal(is_alone));
         return Some(Problem::of_node(&DISK_FULL, node, text));
     }
 
@@ -347,6 +349,31 @@ pub fn space(
     // The space below the floor is not usable.
     let is_low = free - floor < total.saturating_sub(floor) / 10;
     is_low.then(|| Problem::of_node(&DISK_NEARLY_FULL, node, text))
+}
+
+/// The problem of a disk that is full although it has free bytes, so that the remedies for large topics do not help.
+fn no_inodes(node: BrokerId, directory: &Path, is_alone: bool) -> Problem {
+    let directory = directory.display();
+    let text = format!(
+        "The disk of node {node} ({directory}) has run out of inodes, so {}.",
+        refusal(is_alone)
+    );
+    let remedy = "Each file needs an inode; `df -i` on the machine counts them. Remove files of other programs, delete \
+                  topics with many partitions or segments, or enlarge the file system (docs/disks.md#no-inodes-left).";
+    Problem {
+        remedy: remedy.to_owned(),
+        command: Some("chronik topic list".to_owned()),
+        ..Problem::of_node(&DISK_FULL, node, text)
+    }
+}
+
+/// The effect of a full disk.
+fn refusal(is_alone: bool) -> &'static str {
+    if is_alone {
+        "the node accepts no records"
+    } else {
+        "the node accepts no records for the replicas there"
+    }
 }
 
 /// The problem does not name the node, so that nodes with the same configuration report the same one.
