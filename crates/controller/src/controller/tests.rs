@@ -405,7 +405,7 @@ fn requests() -> impl Strategy<Value = Request> {
         }),
         1 => (1i32..5).prop_map(|broker| Request::UnregisterBroker(BrokerId(broker))),
         1 => Just(Request::Bootstrap(Bootstrap {
-            features: vec![(crate::partition_change::ELR_FEATURE.to_owned(), 1)],
+            features: vec![(chronik_metadata::ELR_FEATURE.to_owned(), 1)],
             ..Bootstrap::default()
         })),
     ]

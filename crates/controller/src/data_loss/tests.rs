@@ -4,9 +4,9 @@ use chronik_metadata::{RELEASE_14_LEVEL, StorageHealth, snapshot};
 use chronik_types::{DirectoryId, ErrorCode, Uuid};
 
 use super::*;
-use crate::partition_change::ELR_FEATURE;
 use crate::testing::{Cluster, brokers, directory};
 use crate::*;
+use chronik_metadata::ELR_FEATURE;
 
 /// Three brokers with these features in place of the initial ones.
 fn cluster_with(changed: &[(&str, i16)]) -> Cluster {

@@ -5,7 +5,7 @@ use super::Entries;
 /// The entries of `listed` that `current` lacks, and that the next release does not name under "Action needed".
 pub fn unannounced<'a>(listed: &'a Entries, current: &Entries, changelog: &str) -> Vec<&'a str> {
     let steps = steps_of_next_release(changelog);
-    let gone = listed.difference(current).map(String::as_str);
+    let gone = listed.iter().map(String::as_str).filter(|entry| !current.contains(*entry));
     gone.filter(|entry| !is_announced(entry, current, steps)).collect()
 }
 
