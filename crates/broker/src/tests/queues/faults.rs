@@ -49,7 +49,7 @@ async fn a_leader_neither_delivers_nor_renews_until_its_replica_answers() {
 
     queue.cluster.close_listener(2).await;
     let response = member.fetch_within(&[], LONG_WAIT_MS).await;
-    assert_eq!(acquired(&response), []);
+    assert!(response.responses[0].partitions[0].acquired_records.is_empty());
     assert_eq!(partition_error(&response), ErrorCode::NotLeaderOrFollower);
     assert_eq!(member.acknowledge(&[(0, 0, RENEW)]).await, ErrorCode::NotLeaderOrFollower);
 
