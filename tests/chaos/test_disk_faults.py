@@ -241,7 +241,7 @@ def test_a_disk_without_inodes_is_reported_as_full(workspace):
 
         use_all_inodes(disk.path / "other")
         await_state("the problem", lambda: "has run out of inodes" in cluster.attempt("cluster", "health").stdout, STATE_TIMEOUT_S)
-        cluster.refused("--timeout", "1s", "produce", "orders", "refused")
+        require(produce_once(producer(cluster), "orders") == "KAFKA_STORAGE_ERROR", "the node accepts records")
 
         shutil.rmtree(disk.path / "other")
         cluster.await_health()

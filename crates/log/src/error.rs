@@ -117,8 +117,8 @@ pub enum AdmitError {
     /// The request timed out before append capacity was available.
     #[error("timed out waiting for append capacity")]
     TimedOut,
-    /// The free disk space is below `journal.free.bytes.floor`.
-    #[error("the free disk space is below journal.free.bytes.floor")]
+    /// The free disk space is below `journal.free.bytes.floor`, or too few inodes are free.
+    #[error("the free disk space is below journal.free.bytes.floor, or too few inodes are free")]
     DiskFull,
     /// The volume has failed or is stalled.
     #[error("the data directory is offline")]

@@ -25,8 +25,7 @@ fn directories(options: &Options) -> impl Iterator<Item = &PathBuf> {
 /// Frees the reserve of each disk that needs it for this start.
 pub(super) fn release(disk: &dyn Disk, options: &Options) {
     for dir in directories(options) {
-        let is_exhausted = disk.free_bytes(dir).is_ok_and(|free| free < BYTES_MAX)
-            || disk.inodes(dir).is_some_and(|inodes| inodes.free == 0);
+        let is_exhausted = disk.free_bytes(dir).is_ok_and(|free| free < BYTES_MAX);
         // Some filesystems reuse the space only after the sync.
         if is_exhausted
             && disk.remove_file(&dir.join(FILE)).and_then(|()| disk.sync_dir(dir)).is_ok()

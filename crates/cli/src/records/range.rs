@@ -78,7 +78,7 @@ impl Locator<'_> {
         }
         if !served.is_empty() {
             self.context.output.note(&format!(
-                "The end of {} is unknown, because the leader cannot reach the other nodes. Later records can exist.",
+                "The end of {} is unknown, because the leader cannot reach the other nodes, or has a damaged log. Later records can exist.",
                 plural(served.len(), "partition")
             ));
         }
