@@ -98,7 +98,19 @@ impl Machine {
     /// The start fails with this text, and changes no file.
     #[track_caller]
     fn refuses(&self, dirs: &str, settings: &[&str], text: &str) {
-        let files = || self.shell("find . -printf '%p %s %T@\\n' | sort");
+        self.refuses_and_keeps(".", dirs, settings, text);
+    }
+
+    /// The same for a refusal by the recovery of a journal. The node has noted its start by then.
+    #[track_caller]
+    fn refuses_journal(&self, dirs: &str, settings: &[&str], text: &str) {
+        self.refuses_and_keeps(". -type f ! -name incarnations", dirs, settings, text);
+    }
+
+    /// `kept` has the arguments of `find` for the files that must not change.
+    #[track_caller]
+    fn refuses_and_keeps(&self, kept: &str, dirs: &str, settings: &[&str], text: &str) {
+        let files = || self.shell(&format!("find {kept} -printf '%p %s %T@\\n' | sort"));
         let before = files();
         let program = env!("CARGO_BIN_EXE_chronik");
         let settings = [&SETTINGS, settings].concat().join(" --override ");
@@ -370,7 +382,7 @@ fn a_copy_from_before_a_crash_is_refused_in_another_place() {
     drop(node);
 
     machine.shell("mv a/journal moved");
-    machine.refuses("a,b", &["journal.dir=early"], "lacks its last records");
+    machine.refuses_journal("a,b", &["journal.dir=early"], "lacks its last records");
     let node = machine.start("a,b", &["journal.dir=moved"]);
     assert_eq!(machine.run(&node, "chronik consume later --all"), "x\ny\n");
 }
@@ -404,7 +416,11 @@ fn a_snapshot_in_the_place_of_the_journal_is_refused_and_its_skip_keeps_the_segm
             machine.refuses("a", &[JOURNAL], "if that one is lost, remove a/journal-starts");
             machine.shell("rm a/journal-starts");
         }
-        machine.refuses("a", &[JOURNAL], "if you still have the original, use that instead");
+        machine.refuses_journal(
+            "a",
+            &[JOURNAL],
+            "if you still have the original, use that instead",
+        );
         // The first remedy, on a copy of the node.
         machine.shell("cp -a a second");
         assert_eq!(count(&machine.start("second", &["journal.dir=original"])), 201);
