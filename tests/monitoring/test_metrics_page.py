@@ -35,7 +35,7 @@ def cluster(tmp_path_factory):
         cluster.await_health()
         cluster.run("topic", "create", "orders", "-p", 3, "-c", "remote.storage.enable=true")
         cluster.run("produce", "orders", "first")
-        cluster.run("consume", "orders", "--group", GROUP, "--all")
+        cluster.run("consume", "orders", "--group", GROUP, "--from", "start", "-n", 1)
         DIRECT.open(f"http://{cluster.nodes[0].address_of('proxy')}/topics", timeout=TIMEOUT_S).close()
         yield cluster
 
