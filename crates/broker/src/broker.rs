@@ -16,7 +16,6 @@ use chronik_security::quota::Quota;
 use chronik_types::{BrokerId, TopicPartition, Uuid};
 use tokio::sync::Semaphore;
 
-use crate::api::records::produce::reused_sequences::RefusedSequences;
 use crate::authentication::scram_sessions::ScramSessions;
 use crate::authentication::token_keys::ProviderKeys;
 use crate::fetch_sessions::FetchSessions;
@@ -25,6 +24,7 @@ use crate::late_requests::ProducerConnections;
 use crate::librdkafka::{CoordinatorSearches, LostBrokers};
 use crate::node::reserved_topics::ReservedTopics;
 use crate::producer_ids::ProducerIds;
+use crate::refused_sequences::RefusedSequences;
 use crate::request::context::RequestContext;
 use crate::request::current_metadata::MetadataCatchUp;
 use crate::request::quotas::ClientQuotas;

@@ -25,6 +25,7 @@ mod librdkafka;
 mod mutations;
 mod node;
 mod producer_ids;
+mod refused_sequences;
 mod request;
 #[cfg(test)]
 mod testing;

@@ -9,7 +9,7 @@
 //! frame, to release the rest of the frame.)
 
 mod response;
-pub(crate) mod reused_sequences;
+mod reused_sequences;
 #[cfg(test)]
 pub(crate) mod tests;
 mod validation;
