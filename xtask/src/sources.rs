@@ -63,7 +63,7 @@ pub fn faults(root: &Path) -> Vec<String> {
             if let (Some(call), false, false, false) = (reached, allowed, in_tests, comment) {
                 faults.push(format!("{}: {call} is allowed only in crates/env", at()));
             }
-            if in_tests && path.starts_with("crates/") && line.contains("thread::sleep(") {
+            if in_tests && path.starts_with("crates/") && is_fixed_wait(line) {
                 faults.push(format!(
                     "{}: wait for a state with a deadline, not for a fixed time",
                     at()
@@ -81,6 +81,11 @@ pub fn faults(root: &Path) -> Vec<String> {
         }
     }
     faults
+}
+
+/// A test can inject a slow call, which waits for nothing. Its line must say so.
+fn is_fixed_wait(line: &str) -> bool {
+    line.contains("thread::sleep(") && !line.ends_with("// The delay is the fault.")
 }
 
 /// Whether `line` of the file at `path` uses a handler of the broker although it must not.

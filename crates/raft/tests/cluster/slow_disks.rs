@@ -12,7 +12,7 @@ const ELECTIONS_MAX: i32 = 4;
 fn delay_syncs(host: &Host, delay: Duration) {
     host.disk.set_hook(move |call| {
         if call.kind == DiskCallKind::Sync {
-            std::thread::sleep(delay);
+            std::thread::sleep(delay); // The delay is the fault.
         }
         DiskFault::None
     });
