@@ -147,6 +147,7 @@ pub(crate) mod tests {
     #[test]
     fn a_survivor_that_acknowledges_alone_ends_the_claims_of_the_others() {
         let mut cluster = Cluster::new_cluster_of(3);
+        cluster.configure_broker("", "min.insync.replicas", "1");
         let partition = cluster.create_on(1, &[1, 2, 3]);
         cluster.pass(20, &[]);
         assert_eq!(cluster.partition(partition).elr().len(), 3);

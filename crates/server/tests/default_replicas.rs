@@ -1,12 +1,13 @@
 //! The replicas that a cluster keeps if its files say nothing about them.
 
-use std::fs;
+use std::fs::{self, File};
 
 use serde_json::Value;
 
+use crate::process::SpawnGuarded as _;
 use crate::program::Cluster;
 use crate::upgrade::lower_the_level_to;
-use crate::wait::wait_for;
+use crate::wait::{wait_for, wait_for_text};
 
 const RECORDS: usize = 1_000;
 /// The level of release 0.14.0.
@@ -73,8 +74,10 @@ fn one_of_three_replicas_acknowledges_nothing_but_one_of_two_does() {
     cluster.stop(2);
     cluster.run("produce orders on-two-disks");
     cluster.stop(3);
-    let refused = cluster.try_run("produce orders on-one-disk --timeout 2s").unwrap_err();
-    assert!(refused.contains("in-sync replicas"), "{refused}");
+    let errors = cluster.directory.0.join("errors.txt");
+    let mut refused = cluster.command("produce orders on-one-disk");
+    let _retrying = refused.stderr(File::create(&errors).unwrap()).spawn_guarded();
+    wait_for_text("the producer", "in-sync replicas", || fs::read_to_string(&errors).unwrap());
     cluster.run("produce pair on-one-disk");
 
     // Brokers that are down count for the replicas of a new topic.
@@ -100,6 +103,7 @@ fn the_files_apply_and_internal_topics_gain_replicas_when_a_node_grows_to_three(
     };
     wait_for("three replicas of the offsets", in_sync, |counts| *counts == [3; 6]);
 
+    cluster.run("topic alter orders -r 3 --yes");
     cluster.stop(1);
     cluster.retry_until("group list", 0, "billing");
 }

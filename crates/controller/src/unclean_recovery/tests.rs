@@ -9,10 +9,11 @@ use crate::{
     RegisterBroker, Request, Response, initial_features, recover_image,
 };
 
+/// One replica alone acknowledges records, so that the others can lose their claims.
 fn cluster_of_three(has_elr: bool) -> Cluster {
     let mut features = initial_features();
     features.retain(|(name, _)| has_elr || name != ELR_FEATURE);
-    let mut cluster = Cluster::with_features(&[], features);
+    let mut cluster = Cluster::with_features(&[("min.insync.replicas", "1")], features);
     (1..=3).for_each(|broker| cluster.start(broker, None));
     cluster
 }

@@ -20,31 +20,43 @@ fn steps_of_next_release(changelog: &str) -> &str {
 
 /// A step for a command, route or metric that is gone as a whole covers its parts. Otherwise each part needs its own.
 fn is_announced(entry: &str, current: &Entries, steps: &str) -> bool {
-    let interface = Interface::of(entry);
-    let names_part = interface.part.is_some_and(|part| names(steps, part));
-    let has_owner = || current.iter().any(|other| Interface::of(other).owner == interface.owner);
-    names_part || (names(steps, interface.owner) && !has_owner())
+    let Interface { owner, part } = Interface::of(entry);
+    let spans = Vec::from_iter(steps.split('`').skip(1).step_by(2));
+    let names = |name: &str| spans.iter().any(|span| contains_name(span, name));
+
+    let names_part = match part {
+        Part::Whole => false,
+        Part::Name(name) => names(name),
+        // Fields are ordinary words, which many commands contain.
+        Part::Field(field) => spans.iter().any(|span| span.rsplit('.').next() == Some(field)),
+    };
+    let has_owner = || current.iter().any(|other| Interface::of(other).owner == owner);
+    names_part || (names(owner) && !has_owner())
 }
 
-/// Whether a span of code in `steps` has this name, and not only a longer one.
-fn names(steps: &str, name: &str) -> bool {
+/// Whether `code` has this name, and not only a longer one.
+fn contains_name(code: &str, name: &str) -> bool {
     let continues_name = |c: char| c.is_alphanumeric() || "_-./".contains(c);
-    steps.split('`').skip(1).step_by(2).any(|code| {
-        code.match_indices(name).any(|(at, _)| {
-            let before = code[..at].strip_suffix('.').unwrap_or(&code[..at]);
-            let is_field = before.len() < at && (before.is_empty() || before.ends_with([' ', ']']));
-            (is_field || !code[..at].ends_with(continues_name))
-                && !code[at + name.len()..].starts_with(continues_name)
-        })
+    code.match_indices(name).any(|(at, _)| {
+        !code[..at].ends_with(continues_name)
+            && !code[at + name.len()..].starts_with(continues_name)
     })
 }
 
 /// The names by which a user knows an entry.
 struct Interface<'a> {
-    /// The command, route or metric.
+    /// The key, variable, command, route or metric.
     owner: &'a str,
-    /// Its flag, field, parameter or label. A key or a variable is its own part, because it can vanish from one place.
-    part: Option<&'a str>,
+    part: Part<'a>,
+}
+
+/// What can vanish while its owner remains.
+enum Part<'a> {
+    Whole,
+    /// A flag, or the owner itself if it loses a value, a place, an argument or a method.
+    Name(&'a str),
+    /// A field, a parameter or a label.
+    Field(&'a str),
 }
 
 impl<'a> Interface<'a> {
@@ -53,22 +65,22 @@ impl<'a> Interface<'a> {
         let (head, last) = rest.rsplit_once(' ').unwrap_or((rest, ""));
         let command = |words: &'a str| words.strip_prefix("chronik ").unwrap_or(words);
         let name = last.split('=').next().unwrap();
-        let field = name.rsplit('.').next().unwrap().trim_end_matches("[]");
+        let field = Part::Field(name.rsplit('.').next().unwrap().trim_end_matches("[]"));
 
         let (owner, part) = match kind {
-            "key" | "value" | "variable" => (name, name),
-            "command" => (command(rest), ""),
-            "argument" => (command(head), command(head)),
-            "flag" => (command(head), last),
-            "json" => (head, field),
-            "metric" => (head, name),
+            "key" | "value" | "variable" => (name, Part::Name(name)),
+            "command" => (command(rest), Part::Whole),
+            "argument" => (command(head), Part::Name(command(head))),
+            "flag" => (command(head), Part::Name(last)),
+            "metric" if last.is_empty() => (head, Part::Whole),
+            "json" | "metric" => (head, field),
             "route" => {
                 let path = rest.split(' ').find(|word| word.starts_with('/')).unwrap();
-                (path, if path == last { path } else { field })
+                (path, if path == last { Part::Name(path) } else { field })
             }
             other => panic!("unknown kind of entry: {other}"),
         };
-        Self { owner, part: Some(part).filter(|part| !part.is_empty()) }
+        Self { owner, part }
     }
 }
 

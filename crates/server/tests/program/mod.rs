@@ -236,6 +236,7 @@ impl Cluster {
     /// Starts nodes without any setting for replicas, except those in `settings`.
     pub fn start_with_defaults(name: &str, nodes: usize, settings: &[&str]) -> Self {
         let mut cluster = Self::new(name, nodes, settings);
+        cluster.voters = nodes;
         cluster.states_min_isr = false;
         (1..=nodes).for_each(|id| cluster.start_node(id, settings));
         cluster.wait_until_healthy();
@@ -245,6 +246,7 @@ impl Cluster {
     /// Restarts a single node as the first of three voters, and starts the other two.
     pub fn grow_to_three(&mut self, settings: &[&str]) {
         self.stop(1);
+        self.voters = 3;
         self.ports.resize_with(3, || (free_port(), free_port()));
         self.nodes.resize_with(3, || None);
         (1..=3).for_each(|id| self.start_node(id, settings));
