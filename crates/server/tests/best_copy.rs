@@ -4,7 +4,8 @@ use std::{fs, process::Command};
 
 use rustix::process::{Pid, Signal, kill_process};
 
-use crate::{program::Cluster, wait::wait_for_text};
+use crate::program::{Cluster, free_port};
+use crate::wait::wait_for_text;
 
 /// Lets a single replica acknowledge records.
 const ONE_REPLICA: [&str; 1] = ["min.insync.replicas=1"];
@@ -14,6 +15,14 @@ fn stop(cluster: &mut Cluster, id: usize) {
     let mut process = cluster.nodes[id - 1].take().unwrap();
     kill_process(Pid::from_child(&process), Signal::TERM).unwrap();
     process.wait().unwrap();
+}
+
+/// The highest minimum in the files of the brokers applies, so this one needs the setting too.
+fn add_broker_4(cluster: &mut Cluster) {
+    cluster.ports.push((free_port(), 0));
+    cluster.nodes.push(None);
+    cluster.start_broker(4, &ONE_REPLICA);
+    cluster.wait_until_healthy();
 }
 
 fn replace_disk(cluster: &Cluster, id: usize) {
@@ -67,16 +76,14 @@ fn the_replica_with_the_most_records_leads_instead_of_an_empty_disk() {
 #[test]
 fn an_election_that_can_lose_records_is_an_event() {
     let mut cluster = Cluster::start("lossy-election", &ONE_REPLICA);
-    cluster.add_broker();
-    let broker_4 = format!("listeners=PLAINTEXT://127.0.0.1:{}", cluster.ports[3].0);
+    add_broker_4(&mut cluster);
     cluster.run("topic create orders -p 1 -r 2");
     cluster.run("partition move orders:0 --to 4,3 --yes");
     cluster.expect("partition list orders -f %{replicas}", 0, "[4,3]");
     [3, 4].into_iter().for_each(|id| stop(&mut cluster, id));
     replace_disk(&cluster, 4);
     cluster.start_node(3, &ONE_REPLICA);
-    cluster.start_node(4, &["process.roles=broker", &broker_4]);
-    cluster.wait_until_ready(4);
+    cluster.start_broker(4, &ONE_REPLICA);
     cluster.wait_for_output("events", "although it can lack acknowledged records");
 }
 
@@ -102,8 +109,7 @@ fn led_by_a_snapshot(name: &str, end_node_3: fn(&mut Cluster, usize)) -> Cluster
     // Only a clean stop stores the high watermark, however slow the test is.
     let interval = "replica.high.watermark.checkpoint.interval.ms=3600000";
     let mut cluster = Cluster::start(name, &[ONE_REPLICA[0], interval]);
-    cluster.add_broker();
-    let broker_4 = format!("listeners=PLAINTEXT://127.0.0.1:{}", cluster.ports[3].0);
+    add_broker_4(&mut cluster);
     cluster.run("topic create orders -p 1 -r 2");
     cluster.run("partition move orders:0 --to 4,3 --yes");
     produce(&cluster, 1, "a");
@@ -115,8 +121,7 @@ fn led_by_a_snapshot(name: &str, end_node_3: fn(&mut Cluster, usize)) -> Cluster
     cluster.wait_for_output("partition list orders -f %{in_sync}", "[4]");
     cluster.kill(4);
     restore_snapshot(&cluster, 4);
-    cluster.start_node(4, &["process.roles=broker", &broker_4]);
-    cluster.wait_until_ready(4);
+    cluster.start_broker(4, &ONE_REPLICA);
     cluster.wait_for_leaders("orders");
     assert_eq!(cluster.run("consume orders --all -f %s"), "a");
     cluster
@@ -201,14 +206,13 @@ fn a_restarted_leader_without_enough_replicas_serves_its_committed_records() {
 /// Node 4 was the last in-sync replica and has a new disk. Node 1 is down with one record, and node 2 runs with two.
 fn waiting_for_node_1(name: &str) -> Cluster {
     let mut cluster = Cluster::start(name, &ONE_REPLICA);
-    cluster.add_broker();
-    let broker_4 = format!("listeners=PLAINTEXT://127.0.0.1:{}", cluster.ports[3].0);
+    add_broker_4(&mut cluster);
     cluster.run("topic create orders -p 1 -r 3");
     cluster.run("partition move orders:0 --to 4,1,2 --yes");
     produce(&cluster, 1, "record-a");
     // Node 1 stays in the quorum, but leaves the in-sync set.
     stop(&mut cluster, 1);
-    cluster.start_node(1, &["journal.free.bytes.floor=1000000000000000"]);
+    cluster.start_node(1, &[ONE_REPLICA[0], "journal.free.bytes.floor=1000000000000000"]);
     cluster.wait_for_log(1, "disk is full");
     produce(&cluster, 1, "record-b");
     stop(&mut cluster, 2);
@@ -217,7 +221,7 @@ fn waiting_for_node_1(name: &str) -> Cluster {
     cluster.start_node(2, &ONE_REPLICA);
     wait_for_problem(&cluster, "Node 4 does not respond");
     stop(&mut cluster, 1);
-    cluster.start_node(4, &["process.roles=broker", &broker_4]);
+    cluster.start_broker(4, &ONE_REPLICA);
     wait_for_problem(&cluster, "The election waits for node 1,");
     wait_for_problem(&cluster, "chronik partition elect --unclean");
     cluster
