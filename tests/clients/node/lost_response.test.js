@@ -12,8 +12,8 @@ const PRODUCE = 0;
 const TRANSACTIONS = 18;
 /** The transaction that loses a response. */
 const UNLUCKY = 1;
-/** Kafka acknowledges other records with the same sequence numbers as duplicates, and so loses them. */
-const KEEPS_ALL_RECORDS = !process.env.TARGET.startsWith("kafka");
+/** Kafka only recovers. It loses the records that it takes for duplicates, and several transactions can fail. */
+const IS_KAFKA = process.env.TARGET.startsWith("kafka");
 
 /** Sockets that can end their connection instead of delivering the response to the next Produce request. */
 class Network {
@@ -70,6 +70,7 @@ async function runTransactions(send) {
   }
 
   assert.equal(network.lost, 1);
+  assert.ok(!failed.includes(TRANSACTIONS - 1), `the producer has not recovered; failed: ${failed}`);
   return { failed, committed };
 }
 
@@ -100,8 +101,9 @@ for (const { name, partitions, key } of [
       return (await Promise.all(sends)).flat();
     });
 
+    if (IS_KAFKA) return;
     assert.deepEqual(failed, []);
-    if (KEEPS_ALL_RECORDS) await assertContains(topic, committed);
+    await assertContains(topic, committed);
   });
 }
 
@@ -117,8 +119,9 @@ test(
       return values;
     });
 
+    if (IS_KAFKA) return;
     const others = failed.filter((number) => number !== UNLUCKY);
     assert.deepEqual(others, []);
-    if (KEEPS_ALL_RECORDS) await assertContains(topic, committed);
+    await assertContains(topic, committed);
   },
 );
