@@ -27,6 +27,7 @@ pub(crate) mod metadata_log;
 mod mount_watch;
 pub(crate) mod planned_dirs;
 pub(crate) mod primary_directory;
+mod refused_clone;
 mod reserve;
 pub(crate) mod reserved_topics;
 pub(crate) mod start;

@@ -47,7 +47,7 @@ use crate::node::incarnations::Incarnations;
 use crate::node::journal_position::noted_durable_group;
 use crate::node::reserved_topics;
 use crate::node::volumes::Volumes;
-use crate::node::{Node, background, cordon, journal_starts, reserve};
+use crate::node::{Node, background, cordon, journal_starts, refused_clone, reserve};
 use crate::request::connection_dispatcher::ConnectionDispatcher;
 
 /// The reason why a node failed to start.
@@ -139,6 +139,7 @@ impl Starting {
         options.log_dirs.clone_from(&data_directories.paths);
         options.journal_dir.clone_from(&data_directories.journal_dir);
         let features = check_formats(&env, &options).map_err(StartError::Format)?;
+        refused_clone::check(&*env.disk, primary_dir(&options))?;
         reserve::release(&*env.disk, &options);
         data_directories.create(&env)?;
         let incarnations = Incarnations::begin(&env, primary_dir(&options));
@@ -358,7 +359,7 @@ impl Starting {
                 tokio::select! {
                     biased;
                     reason = self.peers.declared_lost() => return Err(StartError::DeclaredLost(reason)),
-                    reason = broker.metadata.refused_as_duplicate() => return Err(StartError::Duplicate(reason)),
+                    reason = refused_clone::refusal(&broker) => return Err(StartError::Duplicate(reason)),
                     joined = lifecycle.join_when(prepare_volumes(&broker, &mut volumes)) => joined?,
                 }
                 check_cluster(&broker)?;
@@ -370,7 +371,7 @@ impl Starting {
             }
             background::spawn(&broker, &lifecycle);
             broker.spawn(lost_quorum::end_when_declared_lost(self.peers, broker.storage.clone()));
-            broker.spawn(end_when_duplicate(broker.metadata.clone(), broker.storage.clone()));
+            broker.spawn(end_when_duplicate(Arc::clone(&broker.core)));
             self.dispatcher.serve_clients(&broker);
             Ok(Node { broker, lifecycle, registry, stop, completions, controlling })
         })
@@ -462,8 +463,9 @@ fn log_recovery(report: &RecoveryReport) {
 
 /// Ends a running node that is refused as a duplicate: the clone of a node that is only a controller, or an original
 /// that its clone has replaced while it did not respond.
-async fn end_when_duplicate(metadata: MetadataNode, storage: Storage) {
-    storage.primary().fail(metadata.refused_as_duplicate().await);
+async fn end_when_duplicate(core: Arc<chronik_core::Core>) {
+    let reason = refused_clone::refusal(&core).await;
+    core.storage.primary().fail(reason);
 }
 
 /// Removes the mark of `journal skip`. The registration has reported the loss, so the replicas have no claim that they

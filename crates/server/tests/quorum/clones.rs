@@ -1,5 +1,6 @@
 //! A clone of a disk is refused while its original runs, and a node that has really moved is accepted.
 
+use std::fs;
 use std::process::Command;
 
 use super::{copy, data, log, records, roles, start};
@@ -58,6 +59,7 @@ fn a_clone_is_refused_while_its_original_runs() {
     for id in [BROKER, follower, leader] {
         assert_refused(&original, id, &mut clones, &[]);
     }
+    fs::remove_file(data(&clones, BROKER).join("refused-clone")).unwrap();
     // The clone of a machine also has the advertised address of its original.
     let advertised =
         format!("advertised.listeners=PLAINTEXT://127.0.0.1:{}", original.ports[BROKER - 1].0);
@@ -70,8 +72,14 @@ fn a_clone_is_refused_while_its_original_runs() {
         assert!(!output.contains("stale broker epoch"), "{output}");
     }
 
-    // The remedy for a node that is to move.
+    // A service manager restarts the clone, also while its original is down.
     original.kill(BROKER);
+    let listeners = format!("listeners=PLAINTEXT://127.0.0.1:{}", clones.ports[BROKER - 1].0);
+    clones.start_node(BROKER, &["process.roles=broker", &listeners]);
+    clones.wait_for_log(BROKER, "refused-clone");
+    assert!(!clones.nodes[BROKER - 1].as_mut().unwrap().wait().unwrap().success());
+
+    // The remedy for a node that is to move.
     original.ports[BROKER - 1].0 = free_port();
     original.start_broker(BROKER, &[]);
     original.wait_until_healthy();
