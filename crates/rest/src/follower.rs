@@ -28,9 +28,8 @@ use tokio::{
 use crate::{
     Proxy,
     arrivals::{Ends, Watched},
-    body,
     error::{ApiError, Result, code},
-    memory::{Memory, Reservation},
+    memory::{self, Memory, Reservation},
     sessions::Session,
 };
 
@@ -417,7 +416,7 @@ fn reserve(
 fn reserve_records(found: &mut Found, reservation: &mut Reservation) -> Result<()> {
     let Found::Records { records, next_offset, .. } = found else { return Ok(()) };
     for (index, consumed) in records.iter().enumerate() {
-        if let Err(error) = reservation.grow(consumed.memory_bytes() * body::COPIES) {
+        if let Err(error) = reservation.grow(memory::for_record(consumed.memory_bytes())) {
             *next_offset = consumed.offset;
             records.truncate(index);
             records.shrink_to_fit();

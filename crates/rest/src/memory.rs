@@ -16,6 +16,16 @@ use crate::{
 /// The bytes of each request that are not counted, so that large requests do not exclude usual ones.
 const UNRESERVED_BYTES: usize = 16 << 10;
 
+/// The size from which the error of [`body::COPIES`] for one record matters.
+const LARGE_RECORD_BYTES: usize = 1 << 20;
+/// A record, its value in JSON and the response are in memory at the same time, and Base64 is a third longer.
+const LARGE_RECORD_COPIES: usize = 4;
+
+/// The memory that a record of this size needs on its way into a response.
+pub(crate) fn for_record(bytes: usize) -> usize {
+    bytes * if bytes > LARGE_RECORD_BYTES { LARGE_RECORD_COPIES } else { body::COPIES }
+}
+
 /// `memory.http.bytes`.
 #[derive(Clone)]
 pub(crate) struct Memory {
@@ -118,7 +128,7 @@ impl Reservation {
 
     /// For the JSON of a record whose copies are reserved. With the names of its schema, it can be far larger than those.
     pub fn grow_for_text(&mut self, consumed: &ConsumedRecord, text_bytes: usize) -> Result<()> {
-        self.grow(text_bytes.saturating_sub(consumed.memory_bytes() * body::COPIES))
+        self.grow(text_bytes.saturating_sub(for_record(consumed.memory_bytes())))
     }
 
     /// Both must be from the same [`Memory`].

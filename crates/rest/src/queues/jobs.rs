@@ -23,12 +23,9 @@ use super::{receipt::Receipt, settle::Worker};
 use crate::{
     body, delivery,
     error::{ApiError, Result, code},
-    memory::Reservation,
+    memory::{self, Reservation},
     shown::{ShownRecord, View},
 };
-
-/// A large job, its value in JSON and the response are in memory at the same time, and Base64 is a third longer.
-const LARGE_JOB_COPIES: usize = 4;
 
 pub(super) struct LockedJob {
     pub consumed: ConsumedRecord,
@@ -84,7 +81,7 @@ impl Taken {
     pub fn reserved(mut self, mut reservation: Reservation) -> Self {
         let mut bytes = 0;
         for (index, job) in self.jobs.iter().enumerate() {
-            bytes += job.consumed.memory_bytes() * body::COPIES;
+            bytes += memory::for_record(job.consumed.memory_bytes());
             if let Err(error) = reservation.grow_to(bytes) {
                 self.jobs.truncate(index);
                 self.is_complete = true;
@@ -140,7 +137,7 @@ pub(super) async fn take(
         // Another worker can take that job meanwhile, and the next one can be larger still.
         let withheld = received.next_job_bytes.filter(|bytes| *bytes > demand.first_max_bytes);
         let Some(bytes) = withheld else { break received };
-        reservation.grow_to(bytes * LARGE_JOB_COPIES)?;
+        reservation.grow_to(memory::for_record(bytes + size_of::<ConsumedRecord>()))?;
         demand.first_max_bytes = bytes;
     };
 
