@@ -4,13 +4,12 @@
 //! A configuration does not show whether there are other brokers, but their ZooKeeper does: the first node holds an
 //! ephemeral znode there, and the others are refused.
 //!
-//! **Invariant:** a single broker does not depend on ZooKeeper. Without a response, it starts and asks again later.
+//! **Invariant:** a single broker does not depend on a ZooKeeper that does not run. It starts, and asks again later.
 
 mod session;
 
 use std::{io, path::PathBuf, time::Duration};
 
-use chronik_broker::MetaProperties;
 use chronik_config::{NodeConfig, Origin, ZooKeeper};
 use chronik_env::{Env, net::lookup_host};
 use tokio::{
@@ -33,14 +32,17 @@ const START_PAUSE: Duration = Duration::from_millis(250);
 const RUNNING_PAUSE: Duration = Duration::from_secs(2);
 
 /// This file marks the data directory of a refused node. Otherwise that node would take the znode during a restart of
-/// the first one, and its clients would find an empty cluster.
+/// the first one, and its clients would find other records.
 const REFUSED_FILE: &str = "refused-second-broker";
+/// The file that a running node locks in each data directory, as in Kafka.
+const LOCK_FILE: &str = ".lock";
 
 /// The refusal of a node.
 #[derive(Debug, thiserror::Error)]
 #[error(
     "{origin}: `zookeeper.connect`: {evidence}. Brokers do not form a cluster through ZooKeeper, so \
      each would have only a part of the records. Keep one broker, and remove this setting from it. \
+     If several have run, first copy the records of the others to it. \
      For a cluster, set controller.quorum.voters on all brokers instead \
      (docs/containers.md#a-compose-file-for-zookeeper)"
 )]
@@ -68,12 +70,11 @@ impl Registration {
             return Ok(Self(None));
         };
 
-        let has_data = |dir: &PathBuf| env.disk.exists(&MetaProperties::path(dir));
         let candidate = Candidate {
             env: env.clone(),
             znode: format!("/chronik-broker{}", zookeeper.chroot.replace('/', ":")),
             name: format!("broker {} (process {:016x})", config.node_id, env.rng.u64()),
-            new_directory: (!config.log_dirs.iter().any(has_data)).then_some(directory),
+            directory,
             zookeeper,
         };
         if env.disk.exists(&refused_file) {
@@ -115,9 +116,8 @@ struct Candidate {
     znode: String,
     /// The data of the znode. It is unique, because brokers can have the same ID and addresses.
     name: String,
-    /// The data directory, if it had no data at the start. One with data can belong to the running broker, which a
-    /// user has started a second time, and so gets no [`REFUSED_FILE`].
-    new_directory: Option<PathBuf>,
+    /// The first data directory.
+    directory: PathBuf,
 }
 
 /// The result of an attempt to create the znode.
@@ -128,6 +128,8 @@ enum Attempt {
     Unavailable {
         error: io::Error,
         wait: Duration,
+        /// Whether a server accepts connections. It then needs TLS or a login, and can have other brokers.
+        is_running: bool,
     },
 }
 
@@ -136,19 +138,28 @@ impl Candidate {
     async fn register_at_start(&self) -> Result<Option<Session>, SeveralBrokers> {
         tracing::info!("asking ZooKeeper whether this node is the only broker");
         let started = self.env.clock.monotonic();
-        let error = loop {
+        let (error, is_running) = loop {
             match self.attempt().await {
                 Attempt::Registered(session) => return Ok(Some(session)),
+                // The other broker is this one, which a user has started a second time.
+                Attempt::Taken(other) if self.is_directory_in_use() => {
+                    return Err(self.refusal_for(&other));
+                }
                 Attempt::Taken(other) => return Err(self.yield_to(&other)),
-                Attempt::Unavailable { error, wait } => {
+                Attempt::Unavailable { error, wait, is_running } => {
                     if self.env.clock.monotonic().since(started) >= wait {
-                        break error;
+                        break (error, is_running);
                     }
                 }
             }
             sleep(START_PAUSE).await;
         };
 
+        if is_running {
+            let evidence =
+                format!("ZooKeeper runs, but cannot be asked for other brokers ({error})");
+            return Err(self.refusal(evidence));
+        }
         if let Some(sign) = &self.zookeeper.sign_of_other_brokers {
             return Err(self.refusal(format!(
                 "{sign} suggests several brokers, and ZooKeeper cannot be asked ({error})"
@@ -199,6 +210,7 @@ impl Candidate {
     async fn attempt(&self) -> Attempt {
         let mut error = io::Error::other("the setting has no valid address");
         let mut wait = REMOVED_WAIT;
+        let mut is_running = false;
         for server in &self.zookeeper.servers {
             let of_server = |error: io::Error| io::Error::other(format!("{server}: {error}"));
             let found = timeout(LOOKUP_TIMEOUT, lookup_host(&server.host, server.port)).await;
@@ -212,14 +224,19 @@ impl Candidate {
                 if !address.ip().is_loopback() {
                     wait = STARTING_WAIT;
                 }
-                let attempt = async { self.create_znode(Session::open(address).await?).await };
+                let attempt = async {
+                    let stream = Session::connect(address).await?;
+                    is_running = true;
+                    wait = STARTING_WAIT;
+                    self.create_znode(Session::open(stream).await?).await
+                };
                 match attempt.await {
                     Ok(attempt) => return attempt,
                     Err(cause) => error = of_server(cause),
                 }
             }
         }
-        Attempt::Unavailable { error, wait }
+        Attempt::Unavailable { error, wait, is_running }
     }
 
     /// The znode of a broker that was killed stays until its session ends. ZooKeeper rounds that time up to its next
@@ -244,18 +261,26 @@ impl Candidate {
         Ok(Attempt::Registered(session))
     }
 
+    /// Whether a running node holds the lock of the data directory.
+    fn is_directory_in_use(&self) -> bool {
+        let locked = self.env.disk.lock_exclusive(&self.directory.join(LOCK_FILE));
+        locked.is_err_and(|error| error.kind() == io::ErrorKind::WouldBlock)
+    }
+
     /// Refuses this node, now and at its later starts.
     fn yield_to(&self, other: &str) -> SeveralBrokers {
-        if let Some(directory) = &self.new_directory {
-            let disk = &self.env.disk;
-            let path = directory.join(REFUSED_FILE);
-            let written = disk
-                .create_dir_all_durably(directory)
-                .and_then(|()| disk.write_atomically(&path, &[]));
-            if let Err(error) = written {
-                tracing::warn!(%error, "cannot write {}", path.display());
-            }
+        let disk = &self.env.disk;
+        let path = self.directory.join(REFUSED_FILE);
+        let written = disk
+            .create_dir_all_durably(&self.directory)
+            .and_then(|()| disk.write_atomically(&path, &[]));
+        if let Err(error) = written {
+            tracing::warn!(%error, "cannot write {}", path.display());
         }
+        self.refusal_for(other)
+    }
+
+    fn refusal_for(&self, other: &str) -> SeveralBrokers {
         self.refusal(format!("{} runs with the same ZooKeeper", other.escape_debug()))
     }
 

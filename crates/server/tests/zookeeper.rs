@@ -187,8 +187,11 @@ fn a_refused_broker_does_not_replace_the_first_one_during_its_restart() {
     let port = free_port();
     let znodes = start_zookeeper(port);
     let connect = format!("KAFKA_ZOOKEEPER_CONNECT=127.0.0.1:{port}");
+    // The second volume has data, as after an earlier release. A second start of the first broker marks nothing.
+    drop(Broker::start(&directory, "second", "").ready());
     let first = Broker::start(&directory, "first", &connect).ready();
     Broker::start(&directory, "second", &connect).refused("runs with the same ZooKeeper");
+    Broker::start(&directory, "first", &connect).refused("runs with the same ZooKeeper");
 
     drop(first);
     wait_until("the end of the session", || znodes.lock().is_empty());
@@ -219,4 +222,14 @@ fn without_a_response_a_broker_starts_unless_others_appear() {
     let [ended, mut running] = brokers;
     ended.refused("runs with the same ZooKeeper");
     assert!(running.process.try_wait().unwrap().is_none());
+}
+
+#[test]
+fn a_broker_is_refused_if_a_running_zookeeper_does_not_let_it_ask() {
+    let directory = Directory::new("zookeeper-closed");
+    let listener = TcpListener::bind("127.0.0.1:0").unwrap();
+    let connect = format!("KAFKA_ZOOKEEPER_CONNECT={}", listener.local_addr().unwrap());
+    std::thread::spawn(move || listener.incoming().for_each(drop));
+
+    Broker::start(&directory, "only", &connect).refused("ZooKeeper runs, but cannot be asked");
 }

@@ -44,9 +44,11 @@ struct Response {
 }
 
 impl Session {
-    pub async fn open(address: SocketAddr) -> io::Result<Self> {
-        let mut stream = timeout(REQUEST_TIMEOUT, TcpStream::connect(address)).await??;
+    pub async fn connect(address: SocketAddr) -> io::Result<TcpStream> {
+        timeout(REQUEST_TIMEOUT, TcpStream::connect(address)).await?
+    }
 
+    pub async fn open(mut stream: TcpStream) -> io::Result<Self> {
         let mut request = Vec::new();
         request.put_i32(0); // The version of the protocol.
         request.put_i64(0); // The last transaction that this client has seen.
