@@ -55,6 +55,12 @@ impl PartitionLag {
         PartitionName::new(self.topic.as_str(), self.partition)
     }
 
+    /// Whether the group would skip the next records, as after a loss of records.
+    #[must_use]
+    pub fn is_beyond_end(&self) -> bool {
+        self.end.is_some_and(|end| self.committed > end)
+    }
+
     /// The partition, and the offset from which the group reads. It is after the committed one if unread records have
     /// been deleted.
     #[must_use]

@@ -92,3 +92,21 @@ fn a_loss_is_a_problem_until_an_operator_accepts_it_or_deletes_the_topic() {
     cluster.run("produce orders again");
     assert_eq!(cluster.run("consume orders --all"), "again\n");
 }
+
+#[test]
+fn a_loss_is_not_accepted_while_a_group_would_skip_new_records() {
+    let mut cluster = Cluster::start("group-ahead", &["offsets.topic.num.partitions=1"]);
+    create_on_node_3(&cluster, "orders");
+    cluster.run("group seek billing --topic orders --to end --yes");
+    replace_disk_of_node_3(&mut cluster);
+    cluster.retry_until("cluster health", 10, "Not healthy: 1 problem.\n\n1 partition may");
+
+    cluster.retry_until("group describe billing", 0, "beyond the end in 1 partition");
+    cluster.expect("partition accept-loss --dry-run", 0, "billing is beyond the end of orders-0");
+    cluster.expect("partition accept-loss --yes", 10, "would skip new records: billing");
+
+    cluster.run("group seek billing --topic orders:0 --to start --yes");
+    cluster.run("produce orders again");
+    cluster.run("partition accept-loss --yes");
+    cluster.expect("group describe billing", 0, "1 record behind");
+}

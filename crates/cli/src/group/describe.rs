@@ -205,5 +205,9 @@ pub(crate) fn summary(described: &Description) -> String {
         (None, _) if described.unknown_partitions > 0 => "unknown lag".to_owned(),
         (None, _) => format!("no {}", groups::offsets_name(described.group_type())),
     };
-    format!("{state}, {members}, {behind}")
+    let ahead = match described.partitions.iter().filter(|one| one.lag.is_beyond_end()).count() {
+        0 => String::new(),
+        count => format!("; its offset is beyond the end in {}", units::plural(count, "partition")),
+    };
+    format!("{state}, {members}, {behind}{ahead}")
 }

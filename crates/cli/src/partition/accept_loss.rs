@@ -1,14 +1,22 @@
 //! `chronik partition accept-loss`.
 
-use chronik_admin::elections::{self, Loss};
-use chronik_client::PartitionName;
+use std::collections::BTreeSet;
+
+use chronik_admin::{
+    elections::{self, Loss},
+    groups, lag,
+};
+use chronik_client::{Client, PartitionName};
 use clap::Args;
 
 use super::{TopicPart, find};
 use crate::{
     context::Context,
+    exit::Exit,
     failure::{Failure, Result},
+    output::warn,
     reassignment,
+    records::highlight::printable,
     units::plural,
 };
 
@@ -42,9 +50,13 @@ pub(super) async fn run(context: &Context, args: &AcceptLossArgs) -> Result<()> 
         return context.output.object(&listed, || "There is no loss to accept.\n".to_owned());
     }
     let effect = describe(&losses);
+    let readers = Readers::find(&client, &losses).await?;
+    warn(&readers.warnings);
     if args.dry_run {
         return context.output.object(&listed, || format!("{effect}\nNothing was changed.\n"));
     }
+
+    readers.check()?;
 
     // The request names the confirmed partitions, so a loss in another one meanwhile stays a problem.
     context.confirm_loss(&effect, "accept", args.yes)?;
@@ -55,6 +67,56 @@ pub(super) async fn run(context: &Context, args: &AcceptLossArgs) -> Result<()> 
     let count = plural(accepted.len(), "partition");
     context.output.object(&accepted, || format!("Accepted the loss in {count}.\n"))?;
     Failure::summary(reassignment::failures(results), losses.len())
+}
+
+/// The groups with offsets in the affected partitions. New records get the offsets of the lost ones, so a group that has
+/// read those would skip them.
+struct Readers {
+    warnings: Vec<String>,
+    /// The groups whose offset is beyond the end of such a partition.
+    ahead: Vec<String>,
+}
+
+impl Readers {
+    async fn find(client: &Client, losses: &[PartitionName]) -> Result<Self> {
+        let mut positions =
+            groups::positions_of_listed(client, &client.list_groups().await?).await?;
+        groups::check_visibility(client, &mut positions.unchecked).await?;
+        let affected = BTreeSet::from_iter(losses);
+        positions.groups.retain(|_, offsets| {
+            offsets.retain(|partition, _| affected.contains(partition));
+            !offsets.is_empty()
+        });
+
+        let mut readers = Self { warnings: positions.unchecked.warnings(), ahead: Vec::new() };
+        if positions.lacks_groups {
+            readers
+                .warnings
+                .push("some groups are unchecked, because a coordinator is missing.".to_owned());
+        }
+        for (group, partitions) in lag::read(client, &positions.groups).await? {
+            let group = printable(group.as_bytes());
+            let finding = match partitions.iter().find(|partition| partition.is_beyond_end()) {
+                Some(partition) => {
+                    readers.ahead.push(group.clone());
+                    format!("is beyond the end of {}, and would skip new records", partition.name())
+                }
+                None => "reads an affected partition, and skips new records if it has read the lost ones".to_owned(),
+            };
+            readers.warnings.push(format!("group {group} {finding}."));
+        }
+        Ok(readers)
+    }
+
+    /// The problem is the only reminder of a group that would skip records.
+    fn check(&self) -> Result<()> {
+        if self.ahead.is_empty() {
+            return Ok(());
+        }
+        let text = format!("these groups would skip new records: {}", self.ahead.join(", "));
+        let help = "Move each back with `chronik group seek GROUP --topic TOPIC:PARTITION --to start`, or delete it.";
+        Err(Failure::new(Exit::ConditionNotMet, text).help(help))
+    }
 }
 
 /// The effect of the command, with a line for each topic.

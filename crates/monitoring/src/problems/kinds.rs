@@ -37,8 +37,8 @@ kinds! {
          node instead. Name the partitions, or it also decides for all others without a leader.",
         "chronik partition elect --unclean";
     DATA_LOSS: "data_loss", Bad,
-        "`chronik events` shows the cause. Produce the missing records again from their source, and check the offsets \
-         of the groups (docs/cluster.md#lost-records). Then accept the loss with this command.",
+        "Move back the groups that `chronik partition accept-loss --dry-run` names, and produce the missing records \
+         again from their source (docs/cluster.md#lost-records). Then accept the loss with this command.",
         "chronik partition accept-loss";
     SINGLE_REPLICA: "single_replica", Notice,
         "Add replicas with `chronik topic alter`. Clients continue to work meanwhile.";
