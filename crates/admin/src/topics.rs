@@ -6,7 +6,7 @@ use std::{
     time::Duration,
 };
 
-use chronik_client::{Client, Connection, Error, PartitionName, Rejection, Results};
+use chronik_client::{Client, Connection, Error, PartitionName, Rejection, Reply, Results};
 use chronik_protocol::messages::{
     CreatableTopic, CreatableTopicConfig, CreatePartitionsRequest, CreatePartitionsTopic,
     CreateTopicsRequest, DeleteRecordsPartition, DeleteRecordsRequest, DeleteRecordsTopic,
@@ -23,6 +23,8 @@ use crate::{
 
 /// A broker ends the closing of a topic after 20 s.
 const CLOSING_TIME: Duration = Duration::from_secs(30);
+/// A new cluster waits 30 s for further brokers.
+const BROKERS_WAIT: Duration = Duration::from_secs(32);
 const POLL: Duration = Duration::from_millis(250);
 /// Selects the default of the cluster.
 const DEFAULT: i16 = -1;
@@ -70,7 +72,7 @@ pub async fn create_topics(
         timeout_ms: client.timeout_ms(),
         validate_only,
     };
-    let reply = client.call_controller(&request).await?;
+    let reply = send_until_accepted(client, &request).await?;
     let response = reply.decode()?;
     let result = |topic: &NewTopic| {
         let result = response.topics.iter().find(|result| result.name == topic.name.as_str());
@@ -80,6 +82,25 @@ pub async fn create_topics(
         Ok(Some(shape).filter(|(partitions, replicas)| *partitions > 0 && *replicas > 0))
     };
     Ok(topics.iter().map(result).collect())
+}
+
+/// Repeats a request that the controller has postponed as a whole.
+async fn send_until_accepted<'m>(
+    client: &Client,
+    request: &CreateTopicsRequest<'m>,
+) -> Result<Reply<CreateTopicsRequest<'m>>> {
+    let mut wait = std::pin::pin!(tokio::time::sleep(BROKERS_WAIT));
+    loop {
+        let reply = client.call_controller(request).await?;
+        let is_postponed = {
+            let results = reply.decode()?.topics;
+            let postponed = ErrorCode::NotController.code();
+            !results.is_empty() && results.iter().all(|result| result.error_code == postponed)
+        };
+        if !is_postponed || tokio::time::timeout(POLL, &mut wait).await.is_ok() {
+            return Ok(reply);
+        }
+    }
 }
 
 /// What the first write to a missing topic would do.

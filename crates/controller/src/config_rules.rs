@@ -225,7 +225,8 @@ pub(crate) fn check_min_isr(
             "Broker-level min.insync.replicas cannot be altered while ELR is enabled."
         }
         ConfigResource::DefaultBroker if new.is_none() && !default_min_isr::can_remove(image) => {
-            "Cluster-level min.insync.replicas cannot be removed while ELR is enabled."
+            "Cluster-level min.insync.replicas cannot be removed while ELR is enabled. If the files of the nodes \
+             state it, remove it there."
         }
         _ => return Ok(()),
     };

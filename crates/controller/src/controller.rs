@@ -149,8 +149,8 @@ impl Controller {
     }
 
     /// Sets the voters of the quorum. The driver calls it after each activation, and before [`Self::on_deadline`].
-    pub fn set_voters(&mut self, voters: Vec<Voter>) {
-        self.sessions.expected_brokers.set_voters(voters);
+    pub fn set_voters(&mut self, now: Monotonic, voters: &[Voter]) {
+        self.sessions.expected_brokers.set_voters(&self.options, now, voters);
     }
 
     /// Deactivates the controller: this node no longer leads, or a proposal was rejected or lost. This

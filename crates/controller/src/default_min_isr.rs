@@ -84,8 +84,9 @@ pub(crate) fn follow_files(options: &Options, files: &ReportedFiles, update: &mu
     }
 
     let wanted = value_of_files(FileSettings::of(options), &files.of_registered(image), current);
-    // No operator has asked for the minimum that follows from a removal, so it must not stop any writes.
-    let is_postponed = || wanted.is_none() && unset_value_blocks_writes(options, image);
+    // The operator has not seen the minimum that a removal or the end of an upgrade brings, so it must not stop writes.
+    let is_careful = wanted.is_none() || current == Some(1);
+    let is_postponed = || is_careful && blocks_writes(options, image, wanted);
     if wanted != current && !is_postponed() {
         store(options, update, wanted);
     }
@@ -113,15 +114,16 @@ fn value_of_files(
     highest.filter(|value| *value > 1 || is_agreed)
 }
 
-/// Whether a partition that accepts `acks=all` would have too few in-sync replicas without the stored value.
-fn unset_value_blocks_writes(options: &Options, image: &MetadataImage) -> bool {
+/// Whether a partition that accepts `acks=all` would have too few in-sync replicas with this stored value.
+fn blocks_writes(options: &Options, image: &MetadataImage, value: Option<usize>) -> bool {
+    let wanted = DefaultMinIsr(value.map_or(MinIsr::Unset, MinIsr::Set));
     let rule = MinIsrRule::of(image);
     let current = options.default_min_isr(image);
     image.partitions().any(|(topic, _, partition)| {
         let is_enough = |default: DefaultMinIsr| {
             partition.isr.len() >= rule.minimum(default.of(topic), partition)
         };
-        is_enough(current) && !is_enough(DefaultMinIsr(MinIsr::Unset))
+        is_enough(current) && !is_enough(wanted)
     })
 }
 

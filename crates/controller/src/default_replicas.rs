@@ -3,6 +3,8 @@
 //! **Invariant:** unless `default.replication.factor` is set, a topic gets fewer than three replicas only if the cluster
 //! has no further broker, also none that is down or still starting.
 
+use std::collections::BTreeMap;
+
 use chronik_metadata::MetadataImage;
 use chronik_types::{BrokerId, ErrorCode, Monotonic};
 
@@ -15,8 +17,9 @@ const KEY: &str = "default.replication.factor";
 /// The replicas of a topic if the key is not set, and the cluster has enough brokers.
 const UNSET_REPLICAS: usize = 3;
 
-/// The error of a whole CreateTopics request that waits for further brokers. Clients take it for retriable.
-pub const AWAITS_BROKERS: ErrorCode = ErrorCode::RequestTimedOut;
+/// The error of a whole CreateTopics request that waits for further brokers. It is retriable, and unlike a timeout
+/// it tells that no topic was created.
+pub const AWAITS_BROKERS: ErrorCode = ErrorCode::NotController;
 
 /// A voter of the metadata quorum.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -27,11 +30,11 @@ pub struct Voter {
     pub is_running: bool,
 }
 
-/// The replication factor if the key is not set. Brokers that are down count, but cordoned ones take no replicas.
+/// The replication factor if the key is not set. Brokers that are down or cordoned count, because a topic would keep
+/// its missing replicas after their return.
 #[must_use]
 pub fn unset_replication_factor(image: &MetadataImage) -> usize {
-    let usable = image.brokers().filter(|broker| !broker.cordoned);
-    usable.take(UNSET_REPLICAS).count().max(1)
+    image.brokers().count().clamp(1, UNSET_REPLICAS)
 }
 
 /// The replication factor of a topic that is created without one.
@@ -46,7 +49,8 @@ pub(crate) fn default_replication_factor(options: &Options, image: &MetadataImag
 /// What the active controller knows about brokers that have not registered yet.
 #[derive(Debug, Default)]
 pub(crate) struct ExpectedBrokers {
-    voters: Vec<Voter>,
+    /// Each voter, with the time since which it runs; `None` while it is down.
+    voters: BTreeMap<BrokerId, Option<Monotonic>>,
     /// Whether the cluster had no topic of a client at the activation.
     is_new_cluster: bool,
     first_heartbeat_at: Option<Monotonic>,
@@ -58,7 +62,22 @@ impl ExpectedBrokers {
         Self { is_new_cluster, ..Self::default() }
     }
 
-    pub(crate) fn set_voters(&mut self, voters: Vec<Voter>) {
+    pub(crate) fn set_voters(&mut self, options: &Options, now: Monotonic, members: &[Voter]) {
+        let running_since = |voter: &Voter| {
+            let known = self.voters.get(&voter.id).copied().flatten();
+            voter.is_running.then(|| known.unwrap_or(now))
+        };
+        let mut voters: BTreeMap<_, _> =
+            members.iter().map(|voter| (voter.id, running_since(voter))).collect();
+
+        // A node that grows into a cluster lists the others before they join. Only the number counts, because a node
+        // with another ID can have replaced a configured voter.
+        let configured = options.configured_voters();
+        if voters.len() < configured.len() {
+            for id in configured {
+                voters.entry(id).or_insert(None);
+            }
+        }
         self.voters = voters;
     }
 
@@ -102,25 +121,27 @@ impl ExpectedBrokers {
         image: &MetadataImage,
         now: Monotonic,
     ) -> Option<String> {
-        // A voter that runs and does not register is only a controller. One that is down can be a broker.
-        let is_combined = options.is_broker();
-        let mut unregistered = self.voters.iter().filter(|voter| image.broker(voter.id).is_none());
-        if is_combined && let Some(down) = unregistered.clone().find(|voter| !voter.is_running) {
-            let id = down.id;
-            return Some(format!(
-                "Node {id} is a voter that has not registered as a broker. Start it."
-            ));
+        let wait = options.brokers_wait;
+        let has_waited = |since: Monotonic| now.since(since) >= wait;
+        if !options.is_broker() {
+            let is_over = !self.is_new_cluster || self.first_heartbeat_at.is_some_and(has_waited);
+            let seconds = wait.as_secs();
+            return (!is_over).then(|| {
+                format!(
+                    "The new cluster waits at most {seconds} s for further brokers, so that topics get \
+                     {UNSET_REPLICAS} replicas."
+                )
+            });
         }
 
-        let wait = options.brokers_wait;
-        let can_be_starting = !is_combined || unregistered.next().is_some();
-        let has_waited = self.first_heartbeat_at.is_some_and(|at| now.since(at) >= wait);
-        (self.is_new_cluster && can_be_starting && !has_waited).then(|| {
-            format!(
-                "The new cluster waits at most {} s for further brokers, so that topics get {UNSET_REPLICAS} replicas.",
-                wait.as_secs()
-            )
-        })
+        // A voter that runs for long without registering is only a controller. One that is down can be a broker.
+        let mut unregistered = self.voters.iter().filter(|(id, _)| image.broker(**id).is_none());
+        let (id, _) =
+            unregistered.find(|(_, running_since)| !running_since.is_some_and(has_waited))?;
+        Some(format!(
+            "Node {id} is a voter that has not registered as a broker, so the topic would get too few replicas. \
+             Start that node, or remove it from the quorum and from controller.quorum.voters."
+        ))
     }
 }
 

@@ -14,16 +14,16 @@ use crate::options::Options;
 pub struct FileSettings {
     /// `min.insync.replicas`, if the file states it.
     pub min_isr: Option<u32>,
-    /// `offsets.topic.replication.factor`. This and the following values can be defaults.
+    /// `offsets.topic.replication.factor`. Each replication factor can be a default.
     pub offsets_replicas: u32,
     /// `transaction.state.log.replication.factor`.
     pub transaction_replicas: u32,
-    /// `transaction.state.log.min.isr`.
-    pub transaction_min_isr: u32,
+    /// `transaction.state.log.min.isr`, if the file states it.
+    pub transaction_min_isr: Option<u32>,
     /// `share.coordinator.state.topic.replication.factor`.
     pub share_replicas: u32,
-    /// `share.coordinator.state.topic.min.isr`.
-    pub share_min_isr: u32,
+    /// `share.coordinator.state.topic.min.isr`, if the file states it.
+    pub share_min_isr: Option<u32>,
 }
 
 impl FileSettings {
@@ -33,13 +33,14 @@ impl FileSettings {
         // The keys accept only positive values of 32 bits.
         let positive = |number: i64| u32::try_from(number).unwrap_or(1);
         let value = |key| positive(options.number(key));
+        let stated = |key| options.stated_number(key).map(positive);
         Self {
-            min_isr: options.stated_number(MinIsr::KEY).map(positive),
+            min_isr: stated(MinIsr::KEY),
             offsets_replicas: value("offsets.topic.replication.factor"),
             transaction_replicas: value("transaction.state.log.replication.factor"),
-            transaction_min_isr: value("transaction.state.log.min.isr"),
+            transaction_min_isr: stated("transaction.state.log.min.isr"),
             share_replicas: value("share.coordinator.state.topic.replication.factor"),
-            share_min_isr: value("share.coordinator.state.topic.min.isr"),
+            share_min_isr: stated("share.coordinator.state.topic.min.isr"),
         }
     }
 }

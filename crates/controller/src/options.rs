@@ -73,6 +73,12 @@ impl Options {
         self.list("process.roles").iter().any(|role| role == "broker")
     }
 
+    /// The IDs in `controller.quorum.voters`.
+    pub(crate) fn configured_voters(&self) -> Vec<BrokerId> {
+        let id = |voter: &String| voter.split_once('@')?.0.trim().parse().ok().map(BrokerId);
+        self.list("controller.quorum.voters").iter().filter_map(id).collect()
+    }
+
     /// `min.insync.replicas` of the topics that do not set it.
     pub(crate) fn default_min_isr(&self, image: &MetadataImage) -> DefaultMinIsr {
         DefaultMinIsr::new(image, self.node_id, &self.static_config)

@@ -308,7 +308,7 @@ fn a_new_cluster_postpones_a_topic_until_it_has_three_brokers() {
         let request =
             CreateTopicsRequest { topics: vec![topic], timeout_ms: 1_900, ..Default::default() };
         let early = cluster.node(2).call(7, &request).await;
-        assert_eq!(early.topics[0].error_code, ErrorCode::RequestTimedOut.code());
+        assert_eq!(early.topics[0].error_code, ErrorCode::NotController.code());
         assert!(early.topics[0].error_message.as_ref().unwrap().contains("further brokers"));
 
         cluster.add(3, "broker", &[]).await;

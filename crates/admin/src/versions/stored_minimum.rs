@@ -18,13 +18,22 @@ const RELEASE_15_LEVEL: i16 = 14;
 
 /// What the end of the upgrade does with the stored 1.
 #[derive(Debug, PartialEq, Eq)]
-pub enum StoredMinimum {
+pub struct StoredMinimum {
+    /// The result, by the files of the running brokers.
+    pub change: Change,
+    /// The other nodes. They are controllers or down, so their files are unknown.
+    pub unknown_nodes: Vec<i32>,
+}
+
+/// The change of the stored 1.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Change {
     /// It stays, because the file of this node states it.
     Stays(i32),
     /// This higher value of a file replaces it.
     Replaced(usize),
-    /// It is removed, unless one of these nodes states it. They are controllers or down, so their files are unknown.
-    Removed(Vec<i32>),
+    /// No file states a value.
+    Removed,
 }
 
 impl StoredMinimum {
@@ -38,7 +47,7 @@ impl StoredMinimum {
                 && feature.level < RELEASE_15_LEVEL
                 && feature.supported >= RELEASE_15_LEVEL
         });
-        if !reaches_level || !is_stored(client).await? {
+        if !reaches_level || stored(client).await? != Some(1) {
             return Ok(None);
         }
 
@@ -52,11 +61,12 @@ impl StoredMinimum {
 
         let nodes = versions.nodes.iter().map(|node| node.id);
         let unknown = nodes.filter(|id| brokers.iter().all(|broker| broker.id != *id));
-        Ok(Some(match stated.into_iter().max() {
-            Some((1, node)) => Self::Stays(node),
-            Some((value, _)) => Self::Replaced(value),
-            None => Self::Removed(unknown.collect()),
-        }))
+        let change = match stated.into_iter().max() {
+            Some((1, node)) => Change::Stays(node),
+            Some((value, _)) => Change::Replaced(value),
+            None => Change::Removed,
+        };
+        Ok(Some(Self { change, unknown_nodes: unknown.collect() }))
     }
 
     /// The topics with a partition that accepts `acks=all` now, and would then have too few replicas in sync.
@@ -68,10 +78,10 @@ impl StoredMinimum {
         client: &Client,
         unchecked: &mut Unchecked,
     ) -> Result<Vec<String>> {
-        let setting = match self {
-            Self::Stays(_) => return Ok(Vec::new()),
-            Self::Replaced(value) => MinIsr::Set(*value),
-            Self::Removed(_) => MinIsr::Unset,
+        let setting = match self.change {
+            Change::Stays(_) => return Ok(Vec::new()),
+            Change::Replaced(value) => MinIsr::Set(value),
+            Change::Removed => MinIsr::Unset,
         };
         let has_too_few = |partition: &Partition| {
             partition.leader.is_some()
@@ -91,11 +101,11 @@ impl StoredMinimum {
     }
 }
 
-/// Whether the cluster has stored the value 1.
+/// The value that the cluster has stored.
 ///
 /// # Errors
 /// See [`chronik_client::Error`].
-pub async fn is_stored(client: &Client) -> Result<bool> {
+pub async fn stored(client: &Client) -> Result<Option<usize>> {
     let stored = settings::describe_one(client, &Target::Cluster).await?;
-    Ok(settings::value(&stored, MinIsr::KEY).is_some_and(|value| value.trim() == "1"))
+    Ok(settings::value(&stored, MinIsr::KEY).and_then(|value| value.trim().parse().ok()))
 }

@@ -198,9 +198,9 @@ fn all(g: impl Fn() -> Samples, version: u32) -> Vec<Sample> {
             min_isr: Some(1),
             offsets_replicas: 2,
             transaction_replicas: 3,
-            transaction_min_isr: 4,
+            transaction_min_isr: Some(4),
             share_replicas: 5,
-            share_min_isr: 6,
+            share_min_isr: Some(6),
         };
         let request = Request::BrokerHeartbeat(BrokerHeartbeat { file: Some(file), ..heartbeat() });
         let request = ForwardedRequest { timeout_ms: 1500, acls: None, request };

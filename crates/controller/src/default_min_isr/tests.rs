@@ -151,6 +151,7 @@ fn the_stored_one_stays_while_its_removal_would_stop_writes() {
     cluster.propose_isr(partition, &[1]).unwrap();
 
     set_level(&mut cluster, RELEASE_15_LEVEL);
+    assert_eq!(report(&mut cluster, [TWO; 3]), Some(1));
     assert_eq!(report(&mut cluster, [SILENT; 3]), Some(1));
 
     cluster.join(partition, 2);

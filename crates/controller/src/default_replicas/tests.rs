@@ -9,9 +9,10 @@ fn create(cluster: &mut Cluster) -> Result<i16, ApiError> {
     Ok(cluster.create(topic(number, &format!("t{number}"), 1, -1))?.replication_factor)
 }
 
-fn set_voters(cluster: &mut Cluster, are_running: [bool; 3]) {
+fn set_voters(cluster: &mut Cluster, are_running: &[bool]) {
     let voter = |(id, is_running)| Voter { id: BrokerId(id), is_running };
-    cluster.controller.set_voters((1..).zip(are_running).map(voter).collect());
+    let voters = Vec::from_iter((1..).zip(are_running.iter().copied()).map(voter));
+    cluster.controller.set_voters(cluster.now, &voters);
 }
 
 #[test]
@@ -51,7 +52,7 @@ fn an_explicit_value_is_neither_raised_nor_limited() {
 #[test]
 fn a_voter_that_is_down_counts_before_its_first_registration() {
     let mut cluster = Cluster::of(2);
-    set_voters(&mut cluster, [true, true, false]);
+    set_voters(&mut cluster, &[true, true, false]);
     cluster.pass(60, &[1, 2]);
     let (code, message) = error_of(create(&mut cluster));
     assert_eq!(code, AWAITS_BROKERS);
@@ -62,9 +63,33 @@ fn a_voter_that_is_down_counts_before_its_first_registration() {
 }
 
 #[test]
+fn a_node_that_grows_into_a_cluster_waits_for_its_configured_voters() {
+    let mut cluster = Cluster::with(1, &[("controller.quorum.voters", "1@a:1, 2@b:1,3@c:1")]);
+    cluster.create(topic(1, "old", 1, 1)).unwrap();
+    cluster.fail_over();
+    set_voters(&mut cluster, &[true]);
+    cluster.pass(60, &[1]);
+    assert!(error_of(create(&mut cluster)).1.starts_with("Node 2 is a voter"));
+
+    cluster.start(2, None);
+    set_voters(&mut cluster, &[true; 3]);
+    assert!(error_of(create(&mut cluster)).1.starts_with("Node 3 is a voter"));
+
+    cluster.start(3, None);
+    assert_eq!(create(&mut cluster), Ok(3));
+}
+
+#[test]
+fn a_cordoned_broker_does_not_lower_the_default() {
+    let mut cluster = Cluster::new_cluster_of(3);
+    cluster.send(crate::BrokerHeartbeat { cordoned: true, ..cluster.heartbeat(3) }).unwrap();
+    assert!(error_of(create(&mut cluster)).1.contains("cordoned"));
+}
+
+#[test]
 fn a_voter_that_runs_without_registering_is_no_broker() {
     let mut cluster = Cluster::of(2);
-    set_voters(&mut cluster, [true; 3]);
+    set_voters(&mut cluster, &[true; 3]);
     assert_eq!(error_of(create(&mut cluster)).0, AWAITS_BROKERS);
 
     cluster.pass(30, &[1, 2]);

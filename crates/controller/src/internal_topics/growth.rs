@@ -23,7 +23,7 @@ use crate::schema_topic::is_managed;
 const TOPICS: [&str; 6] =
     [CONSUMER_OFFSETS, TRANSACTION_STATE, SHARE_GROUP_STATE, AUDIT, HISTORY, SCHEMAS];
 
-/// What a topic would get if it were created now.
+/// The replicas and the minimum that a topic shall have.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 struct Target {
     replicas: usize,
@@ -37,7 +37,10 @@ impl Target {
             let replicas = brokers.min(replicas as usize);
             Self { replicas, min_isr: min_isr.map(|setting| setting.of(replicas)) }
         };
-        let set = |value: u32| Some(MinIsr::Set(value as usize));
+        // Without a stated minimum, a second broker must not become one on which all transactions depend.
+        let set = |stated: Option<u32>| {
+            Some(stated.map_or(MinIsr::Unset, |value| MinIsr::Set(value as usize)))
+        };
         match topic {
             TRANSACTION_STATE => {
                 with_minimum(file.transaction_replicas, set(file.transaction_min_isr))

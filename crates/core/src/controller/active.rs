@@ -85,7 +85,7 @@ impl ActiveController {
     /// Runs until the deactivation.
     pub async fn run(mut self, runtime: &mut ControllerRuntime) -> Deactivation {
         self.update_lease(runtime);
-        runtime.controller.set_voters(Self::voters(runtime));
+        Self::report_voters(runtime);
         loop {
             self.handle_batch(runtime);
             if let Err(reason) = self.propose(runtime).await {
@@ -111,7 +111,7 @@ impl ActiveController {
                 Event::ControllerDeadline => {
                     let now = runtime.env.clock.monotonic();
                     Self::hand_over_if_suspect(runtime, now);
-                    runtime.controller.set_voters(Self::voters(runtime));
+                    Self::report_voters(runtime);
                     runtime.controller.on_deadline(now);
                 }
                 Event::SuspicionsChanged => Self::fence_crashed(runtime),
@@ -126,13 +126,15 @@ impl ActiveController {
         followers.iter().map(|follower| follower.node_id).collect()
     }
 
-    fn voters(runtime: &ControllerRuntime) -> Vec<Voter> {
+    fn report_voters(runtime: &mut ControllerRuntime) {
         let me = runtime.controller.options().node_id;
         let responding = Self::responding_followers(runtime);
         let voter = |id| Voter { id, is_running: id == me || responding.contains(&id) };
 
         let members = runtime.metadata.members();
-        members.iter().filter(|member| member.voter).map(|member| voter(member.node_id)).collect()
+        let voting = members.iter().filter(|member| member.voter);
+        let voters: Vec<_> = voting.map(|member| voter(member.node_id)).collect();
+        runtime.controller.set_voters(runtime.env.clock.monotonic(), &voters);
     }
 
     /// Transfers the leadership if the brokers do not reach this node, and the other voters can do without it.

@@ -7,7 +7,7 @@ use chronik_admin::{
     lookup::Unchecked,
     versions::{
         Versions,
-        stored_minimum::{StoredMinimum, is_stored},
+        stored_minimum::{Change, StoredMinimum, stored},
     },
 };
 use chronik_client::Client;
@@ -38,23 +38,25 @@ pub(super) async fn predict(client: &Client, versions: &Versions) -> Option<Stor
 }
 
 pub(super) fn effect(minimum: &StoredMinimum) -> String {
-    let consequence =
-        "A partition with three or more replicas then needs two in sync for acks=all.";
-    match minimum {
-        StoredMinimum::Stays(node) => {
-            format!("{STORED} stays, because the file of node {node} states it.")
+    let change = match minimum.change {
+        Change::Stays(node) => format!("stays, because the file of node {node} states it."),
+        Change::Replaced(value) => replaced_by(value),
+        Change::Removed => {
+            "is removed. A partition with three or more replicas then needs two in sync for acks=all."
+                .to_owned()
         }
-        StoredMinimum::Replaced(value) => {
-            format!("{STORED} is replaced by {value}, the value in the files of the nodes.")
-        }
-        StoredMinimum::Removed(unknown) if unknown.is_empty() => {
-            format!("{STORED} is removed. {consequence}")
-        }
-        StoredMinimum::Removed(unknown) => format!(
-            "{STORED} is removed, unless the file of one of these nodes states it: {}. {consequence}",
+    };
+    match minimum.unknown_nodes.as_slice() {
+        [] => format!("{STORED} {change}"),
+        unknown => format!(
+            "{STORED} {change} The files of these nodes cannot be read, and can state another value: {}.",
             ids(unknown)
         ),
     }
+}
+
+fn replaced_by(value: usize) -> String {
+    format!("is replaced by {value}, the value in the files of the nodes.")
 }
 
 /// The lines of a dry run.
@@ -107,24 +109,25 @@ pub(super) async fn await_result(
     client: &Client,
     minimum: Option<&StoredMinimum>,
 ) -> Result<String> {
-    let result = match minimum {
-        None => return Ok(String::new()),
-        Some(stays @ StoredMinimum::Stays(_)) => return Ok(effect(stays) + "\n"),
-        Some(StoredMinimum::Replaced(_)) => "is replaced by the value in the files of the nodes.",
-        Some(StoredMinimum::Removed(_)) => "is removed.",
-    };
+    let Some(minimum) = minimum else { return Ok(String::new()) };
+    if let Change::Stays(_) = minimum.change {
+        return Ok(effect(minimum) + "\n");
+    }
 
     let clock = &context.env.clock;
     let deadline = clock.monotonic().after(RESULT_TIMEOUT);
-    while is_stored(client).await? {
-        if clock.monotonic() >= deadline {
-            return Ok(format!(
-                "{STORED} is still in force. It ends by itself when all brokers run, two replicas of each partition \
-                 are in sync, and no file of a node states it.\n"
-            ));
+    let result = loop {
+        match stored(client).await? {
+            None => break "is removed.".to_owned(),
+            Some(1) if clock.monotonic() < deadline => tokio::time::sleep(CHECK_INTERVAL).await,
+            Some(1) => {
+                break "is still in force. Unless a file states it, it ends by itself when all brokers run and \
+                       enough replicas are in sync."
+                    .to_owned();
+            }
+            Some(value) => break replaced_by(value),
         }
-        tokio::time::sleep(CHECK_INTERVAL).await;
-    }
+    };
     Ok(format!("{STORED} {result}\n"))
 }
 

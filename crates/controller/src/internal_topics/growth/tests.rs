@@ -70,6 +70,14 @@ fn a_value_in_the_files_limits_the_growth_until_it_is_raised() {
 }
 
 #[test]
+fn a_second_replica_does_not_raise_the_minimum_of_transactions() {
+    let mut cluster = grown_cluster();
+    settle(&mut cluster, &[("transaction.state.log.replication.factor", "2")]);
+    assert_eq!(replica_counts(&cluster, TRANSACTIONS), [2]);
+    assert_eq!(cluster.committed.topic(id(TRANSACTIONS)).unwrap().configs[MinIsr::KEY], "1");
+}
+
+#[test]
 fn nothing_grows_before_each_active_broker_has_reported_its_file() {
     let mut cluster = grown_cluster();
     cluster.report_file(2, &[]);
