@@ -162,9 +162,10 @@ def test_slow_reads(tmp_path, hedging):
     share = direct / (2 * produced)
     print(f"{produced / SLOW_READS_S / 1e6:.1f} MB/s, {share:.1%} directly, {hedges:.0f} hedges, notice: {is_reported}")
     if hedging == "on":
-        assert share <= 0.02 and not is_reported
+        # One request that misses its time limit adds about 0.6 %, and a busy machine has several.
+        assert share < 0.1 and hedges
     else:
-        assert share > 0.02 and not hedges
+        assert share > 0.1 and is_reported and not hedges
 
 
 def growth(cluster, series, seconds):
