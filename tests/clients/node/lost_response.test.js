@@ -10,6 +10,7 @@ const { awaitState } = require("../../waiting.cjs");
 const DEADLINE = { timeout: 120_000 };
 const PRODUCE = 0;
 const TRANSACTIONS = 18;
+const CONCURRENT_SENDS = 20;
 /** The transaction that loses a response. */
 const UNLUCKY = 1;
 /** Kafka only recovers. It loses the records that it takes for duplicates, and several transactions can fail. */
@@ -89,7 +90,7 @@ for (const { name, partitions, key } of [
   { name: "keys", partitions: 3, key: (value) => value },
   { name: "one partition", partitions: 1, key: () => null },
 ]) {
-  test(`concurrent sends with ${name} commit once after a lost response`, DEADLINE, async () => {
+  test(`concurrent sends with ${name} recover after a lost response, and commit each record once`, DEADLINE, async () => {
     const topic = await makeTopic("lost", partitions);
     const send = async (transaction, values) => {
       await transaction.send({ topic, messages: values.map((value) => ({ key: key(value), value })) });
@@ -97,12 +98,17 @@ for (const { name, partitions, key } of [
     };
 
     const { failed, committed } = await runTransactions(async (transaction, number) => {
-      const sends = [..."abcdef"].map((letter) => send(transaction, [`${number}${letter}1`, `${number}${letter}2`]));
+      const valuesOf = (index) => [..."abcdef"].map((letter) => `${number}-${index}${letter}`);
+      const sends = Array.from({ length: CONCURRENT_SENDS }, (_, index) => send(transaction, valuesOf(index)));
+
+      // kafkajs would repeat an unfinished send in the next transaction.
+      await Promise.allSettled(sends);
       return (await Promise.all(sends)).flat();
     });
 
     if (IS_KAFKA) return;
-    assert.deepEqual(failed, []);
+    const others = failed.filter((number) => number !== UNLUCKY);
+    assert.deepEqual(others, []);
     await assertContains(topic, committed);
   });
 }

@@ -7,14 +7,15 @@
 //!
 //! | transaction of the stored batch | other records | same records |
 //! |---|---|---|
-//! | open | refused, until the retry of the stored batch has taken its numbers again | a duplicate |
+//! | open | refused, so that the transaction is aborted | a duplicate |
 //! | ended | appended | refused once, because it can be a late copy |
+//!
+//! A refusal is never retriable. kafkajs would repeat its whole `send`, also the parts that other brokers have stored.
 //!
 //! **Not here:** the check of each append (`chronik-log`), and late requests on older connections (`late_requests`).
 
 use chronik_core::error::{RequestError, append_error};
-use chronik_core::partition::Partition;
-use chronik_protocol::batch::{BatchHeader, records};
+use chronik_protocol::batch::BatchHeader;
 use chronik_types::ErrorCode;
 
 use super::PartitionBatch;
@@ -23,8 +24,6 @@ use crate::request::context::RequestContext;
 
 /// The newest version of Produce that kafkajs sends.
 const KAFKAJS_VERSION: i16 = 7;
-/// The limit for decompressing a batch in the search for records without a key.
-const DECOMPRESSED_BYTES_MAX: usize = 16 << 20;
 
 /// kafkajs does not name itself. Other such clients never send other records with the same sequence numbers, and
 /// never receive the response to a late copy.
@@ -36,7 +35,6 @@ pub(super) fn can_be_kafkajs(ctx: &RequestContext) -> bool {
 /// partition, kafkajs takes back its numbers in all, so an append to another partition would cause the next conflict.
 pub(super) async fn check(ctx: &RequestContext, batches: &mut [PartitionBatch], frame: &[u8]) {
     let mut is_refused = false;
-    let mut can_retry = true;
     for batch in batches.iter_mut() {
         let Ok(partition) = &batch.partition else { continue };
         let bytes = batch.range.clone().and_then(|range| frame.get(range)).unwrap_or_default();
@@ -57,42 +55,18 @@ pub(super) async fn check(ctx: &RequestContext, batches: &mut [PartitionBatch], 
             tp: partition.tp,
             first_sequence: header.base_sequence,
         };
-        match ctx.broker.refused_sequences.decide(sent, last, ctx.broker.now()) {
+        match ctx.broker.refused_sequences.decide(sent, last) {
             Decision::Append(origin) => batch.origin = origin,
-            decision @ (Decision::Retry | Decision::Fail) => {
-                is_refused = true;
-                can_retry &= decision == Decision::Retry && keeps_partition(ctx, partition, bytes);
-            }
+            Decision::Refuse => is_refused = true,
         }
         // Each comparison can read and decompress a batch, and a request can have thousands.
         tokio::task::yield_now().await;
     }
 
     if is_refused {
-        for batch in batches.iter_mut().filter(|batch| batch.partition.is_ok()) {
-            batch.partition = Err(refusal(can_retry));
-        }
-    }
-}
-
-/// Whether a retry sends these records to the same partition. kafkajs distributes records without a key again, so that
-/// their transaction would commit some twice, or not at all.
-fn keeps_partition(ctx: &RequestContext, partition: &Partition, batch: &[u8]) -> bool {
-    let image = ctx.broker.image();
-    if image.topic(partition.tp.topic_id).is_some_and(|topic| topic.partitions.len() == 1) {
-        return true;
-    }
-
-    let Ok(records) = records(batch, DECOMPRESSED_BYTES_MAX) else { return false };
-    records.iter().all(|record| record.is_ok_and(|record| record.key.is_some()))
-}
-
-fn refusal(can_retry: bool) -> RequestError {
-    if can_retry {
-        let reason = "An unacknowledged batch has these sequence numbers; retry after that batch.";
-        RequestError::with_message(ErrorCode::RequestTimedOut, reason)
-    } else {
         let reason = "An unacknowledged batch has these sequence numbers; abort the transaction.";
-        RequestError::with_message(ErrorCode::UnknownProducerId, reason)
+        for batch in batches.iter_mut().filter(|batch| batch.partition.is_ok()) {
+            batch.partition = Err(RequestError::with_message(ErrorCode::UnknownProducerId, reason));
+        }
     }
 }
