@@ -2,6 +2,7 @@
 
 #![cfg(test)]
 #![cfg(not(chronik_sim))]
+#![allow(clippy::disallowed_methods, reason = "the library reads a key from a real file")]
 
 use std::sync::Arc;
 use std::time::Duration;

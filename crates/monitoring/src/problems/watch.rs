@@ -323,7 +323,7 @@ impl Checker {
                 is_in_sync: facts.is_in_sync,
                 uneven: facts.uneven.as_ref(),
                 durability: &facts.durability,
-                min_isr: min_isr,
+                min_isr,
             });
             (problems, facts)
         });
