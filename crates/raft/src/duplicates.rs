@@ -33,9 +33,9 @@ const PROBE_TIMEOUT: Duration = Duration::from_secs(1);
 pub enum DuplicateError {
     /// Another process responds at the address of the member.
     #[error(
-        "node {node} already runs at {address}, and this data directory is a copy of its disk. To add a node, give \
-         it its own node.id and empty data directories. To move node {node}, stop it first. To copy a cluster, give \
-         the copies their own controller.quorum.voters (docs/cluster.md#change-addresses-or-copy-a-cluster)"
+        "node {node} already runs at {address}, with a copy of this data directory. Either copy can be the newer \
+         one, so keep this one until you know. To add a node, give it its own node.id and empty data directories. To \
+         copy a cluster, give the copies their own controller.quorum.voters (docs/cluster.md#a-cloned-disk)"
     )]
     Confirmed {
         /// The member.

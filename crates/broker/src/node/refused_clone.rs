@@ -18,7 +18,7 @@ pub(super) fn check(disk: &dyn chronik_env::Disk, primary: &Path) -> Result<(), 
         return Ok(());
     }
     Err(StartError::Duplicate(format!(
-        "another process ran with a copy of this data directory, so this copy can lack records. To add a node, give \
+        "another process ran with a copy of this data directory, and either copy can be the newer one. To add a node, give \
          it its own node.id and empty data directories. If this copy must replace the other one, stop that process \
          and remove {} (docs/cluster.md#a-cloned-disk)",
         path.display()

@@ -231,3 +231,20 @@ fn no_mark_is_written_while_the_previous_release_can_run() {
     assert_eq!(elect(&mut cluster, ElectionType::Recovery), [Ok(())]);
     assert_eq!([single, unclean].map(|tp| has_loss(&cluster, tp)), [false, false]);
 }
+
+#[test]
+fn a_disk_without_the_orderly_stop_of_its_broker_is_a_loss_only_at_another_address() {
+    for (has_moved, clean_shutdown, is_loss) in
+        [(true, false, true), (true, true, false), (false, false, false)]
+    {
+        let mut cluster = cluster_with(&[]);
+        let partition = cluster.create_on(1, &[3]);
+        cluster.send(BrokerHeartbeat { wants_shutdown: true, ..cluster.heartbeat(3) }).unwrap();
+
+        let address = chronik_metadata::InternalEndpoint { host: "other".to_owned(), port: 1 };
+        let internal = has_moved.then_some(address);
+        let restart = RegisterBroker { internal, clean_shutdown, ..cluster.registration(3) };
+        cluster.register(restart).unwrap();
+        assert_eq!(cluster.partition(partition).has_unaccepted_loss(), is_loss);
+    }
+}

@@ -126,15 +126,17 @@ pub(super) fn handle(
             unfence(options, update, id, epoch, request.has_crashed);
         }
     } else if stops {
+        let event = BrokerIdAndEpoch { broker_id: id.0, broker_epoch: epoch.0 };
+        let stop = Change::BrokerInControlledShutdown(event);
         if has_leaderships_to_move(update.image(), id) {
             // The broker can stop after the commit: its next heartbeat then finds no leadership to move.
-            let event = BrokerIdAndEpoch { broker_id: id.0, broker_epoch: epoch.0 };
-            update.push(Change::BrokerInControlledShutdown(event));
+            update.push(stop);
             move_leaderships_away(options, update, &[id]);
         } else {
             // No other broker can lead the remaining partitions; they are unavailable until this one
             // restarts.
             fence(options, update, &[id]);
+            update.push_all((!broker.in_controlled_shutdown).then_some(stop));
             should_shut_down = true;
         }
     } else if request.wants_fence {

@@ -106,7 +106,13 @@ pub(super) fn handle(
                                manager expires the broker's session.";
                 return Err(ApiError::new(ErrorCode::DuplicateBrokerRegistration, message));
             }
-            let has_incarnation = request.earlier_incarnations.contains(&existing.incarnation);
+            // A snapshot of the running broker has its incarnation, but not its orderly stop. At the same address, the
+            // broker was more likely killed during that stop.
+            let is_snapshot = existing.in_controlled_shutdown
+                && !request.clean_shutdown
+                && existing.internal != registration.internal;
+            let has_incarnation =
+                request.earlier_incarnations.contains(&existing.incarnation) && !is_snapshot;
             let intact = same_disk && has_incarnation && request.storage == StorageHealth::Intact;
             if intact || mutations::keep_isr_without_data() {
                 registration.storage = StorageHealth::Intact;

@@ -63,7 +63,7 @@ pub struct BrokerRegistration {
     /// replicas, and is not listed in Metadata responses.
     pub fenced: bool,
     /// Whether this incarnation has begun a controlled shutdown. Only the registration of the next one clears it, so
-    /// for a fenced broker it tells how the broker has stopped, and must decide nothing else.
+    /// for a fenced broker it tells how the broker has stopped, and must decide nothing about its partitions.
     pub in_controlled_shutdown: bool,
     /// Whether a disk of the broker is full. It then serves only partitions that have no in-sync replica with
     /// space.
