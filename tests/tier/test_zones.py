@@ -162,8 +162,8 @@ def test_slow_reads(tmp_path, hedging):
     share = direct / (2 * produced)
     print(f"{produced / SLOW_READS_S / 1e6:.1f} MB/s, {share:.1%} directly, {hedges:.0f} hedges, notice: {is_reported}")
     if hedging == "on":
-        # One request that misses its time limit adds about 0.6 %, and a busy machine has several.
-        assert share < 0.1 and hedges
+        # This needs idle cores: one request that misses its time limit adds about 0.6 %.
+        assert share <= 0.02 and hedges and not is_reported
     else:
         assert share > 0.1 and is_reported and not hedges
 
