@@ -90,27 +90,31 @@ for (const { name, partitions, key } of [
   { name: "keys", partitions: 3, key: (value) => value },
   { name: "one partition", partitions: 1, key: () => null },
 ]) {
-  test(`concurrent sends with ${name} recover after a lost response, and commit each record once`, DEADLINE, async () => {
-    const topic = await makeTopic("lost", partitions);
-    const send = async (transaction, values) => {
-      await transaction.send({ topic, messages: values.map((value) => ({ key: key(value), value })) });
-      return values;
-    };
+  test(
+    `concurrent sends with ${name} recover after a lost response, and commit each record once`,
+    DEADLINE,
+    async () => {
+      const topic = await makeTopic("lost", partitions);
+      const send = async (transaction, values) => {
+        await transaction.send({ topic, messages: values.map((value) => ({ key: key(value), value })) });
+        return values;
+      };
 
-    const { failed, committed } = await runTransactions(async (transaction, number) => {
-      const valuesOf = (index) => [..."abcdef"].map((letter) => `${number}-${index}${letter}`);
-      const sends = Array.from({ length: CONCURRENT_SENDS }, (_, index) => send(transaction, valuesOf(index)));
+      const { failed, committed } = await runTransactions(async (transaction, number) => {
+        const valuesOf = (index) => [..."abcdef"].map((letter) => `${number}-${index}${letter}`);
+        const sends = Array.from({ length: CONCURRENT_SENDS }, (_, index) => send(transaction, valuesOf(index)));
 
-      // kafkajs would repeat an unfinished send in the next transaction.
-      await Promise.allSettled(sends);
-      return (await Promise.all(sends)).flat();
-    });
+        // kafkajs would repeat an unfinished send in the next transaction.
+        await Promise.allSettled(sends);
+        return (await Promise.all(sends)).flat();
+      });
 
-    if (IS_KAFKA) return;
-    const others = failed.filter((number) => number !== UNLUCKY);
-    assert.deepEqual(others, []);
-    await assertContains(topic, committed);
-  });
+      if (IS_KAFKA) return;
+      const others = failed.filter((number) => number !== UNLUCKY);
+      assert.deepEqual(others, []);
+      await assertContains(topic, committed);
+    },
+  );
 }
 
 test(
