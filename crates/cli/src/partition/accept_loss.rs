@@ -29,6 +29,9 @@ pub struct AcceptLossArgs {
     /// Only list the partitions that may have lost records
     #[arg(long)]
     dry_run: bool,
+    /// Accept although groups have read these partitions, because you have checked their offsets
+    #[arg(long)]
+    keep_offsets: bool,
     /// Do not ask for confirmation
     #[arg(short, long)]
     yes: bool,
@@ -56,7 +59,9 @@ pub(super) async fn run(context: &Context, args: &AcceptLossArgs) -> Result<()> 
         return context.output.object(&listed, || format!("{effect}\nNothing was changed.\n"));
     }
 
-    readers.check()?;
+    if !args.keep_offsets {
+        readers.check()?;
+    }
 
     // The request names the confirmed partitions, so a loss in another one meanwhile stays a problem.
     context.confirm_loss(&effect, "accept", args.yes)?;
@@ -73,8 +78,8 @@ pub(super) async fn run(context: &Context, args: &AcceptLossArgs) -> Result<()> 
 /// read those would skip them.
 struct Readers {
     warnings: Vec<String>,
-    /// The groups whose offset is beyond the end of such a partition.
-    ahead: Vec<String>,
+    /// Each can be too far, also below the end: producers can have passed its offset since the loss.
+    groups: Vec<String>,
 }
 
 impl Readers {
@@ -84,11 +89,12 @@ impl Readers {
         groups::check_visibility(client, &mut positions.unchecked).await?;
         let affected = BTreeSet::from_iter(losses);
         positions.groups.retain(|_, offsets| {
-            offsets.retain(|partition, _| affected.contains(partition));
+            offsets
+                .retain(|partition, position| affected.contains(partition) && position.offset > 0);
             !offsets.is_empty()
         });
 
-        let mut readers = Self { warnings: positions.unchecked.warnings(), ahead: Vec::new() };
+        let mut readers = Self { warnings: positions.unchecked.warnings(), groups: Vec::new() };
         if positions.lacks_groups {
             readers
                 .warnings
@@ -97,24 +103,23 @@ impl Readers {
         for (group, partitions) in lag::read(client, &positions.groups).await? {
             let group = printable(group.as_bytes());
             let finding = match partitions.iter().find(|partition| partition.is_beyond_end()) {
-                Some(partition) => {
-                    readers.ahead.push(group.clone());
-                    format!("is beyond the end of {}, and would skip new records", partition.name())
-                }
-                None => "reads an affected partition, and skips new records if it has read the lost ones".to_owned(),
+                Some(partition) => format!("is beyond the end of {}", partition.name()),
+                None => "has read an affected partition".to_owned(),
             };
-            readers.warnings.push(format!("group {group} {finding}."));
+            readers.warnings.push(format!("group {group} {finding}, and can skip new records."));
+            readers.groups.push(group);
         }
         Ok(readers)
     }
 
     /// The problem is the only reminder of a group that would skip records.
     fn check(&self) -> Result<()> {
-        if self.ahead.is_empty() {
+        if self.groups.is_empty() {
             return Ok(());
         }
-        let text = format!("these groups would skip new records: {}", self.ahead.join(", "));
-        let help = "Move each back with `chronik group seek GROUP --topic TOPIC:PARTITION --to start`, or delete it.";
+        let text = format!("these groups can skip new records: {}", self.groups.join(", "));
+        let help = "Move each back with `chronik group seek GROUP --topic TOPIC:PARTITION --to start`. When the offsets \
+                    are right, repeat this command with `--keep-offsets`.";
         Err(Failure::new(Exit::ConditionNotMet, text).help(help))
     }
 }
