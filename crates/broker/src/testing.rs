@@ -626,6 +626,7 @@ fn register(controller: &TestController, options: &Options, incarnation: Uuid) {
         storage: StorageHealth::Intact,
         clean_shutdown: true,
         cached_topics: Vec::new(),
+        was_running: false,
     };
     let response = controller.handle(Request::RegisterBroker(registration));
     assert!(matches!(response, Response::RegisterBroker(Ok(_))), "{response:?}");

@@ -80,7 +80,9 @@ pub fn overridden_settings(options: &Options, image: &MetadataImage) -> Vec<Over
         };
         let Some(stored) = number(topic.configs.get(MinIsr::KEY)) else { continue };
         let min_isr = setting(key, stored, StoredIn::MinIsr(name));
-        if is_too_low(&min_isr, replicas) {
+        // As in the growth of the topic, only a stated minimum makes two replicas depend on each other.
+        let applies = options.stated_number(key).is_some() || replicas >= 3;
+        if applies && is_too_low(&min_isr, replicas) {
             overridden.push(min_isr);
         }
     }

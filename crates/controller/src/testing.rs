@@ -134,6 +134,7 @@ impl Cluster {
             storage: StorageHealth::Intact,
             clean_shutdown: true,
             cached_topics: Vec::new(),
+            was_running: false,
         }
     }
 

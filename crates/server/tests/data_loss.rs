@@ -2,10 +2,12 @@
 //! replicated partitions, and `tests/chaos/outages.py` the console and the alerts.
 
 use std::fs;
+use std::process::Command;
 
+use rustix::process::{Pid, Signal, kill_process};
 use serde_json::{Value, json};
 
-use crate::program::Cluster;
+use crate::program::{Cluster, free_port};
 
 const ONE_REPLICA: &str = "only one replica";
 const LOSS: &str = "may have lost acknowledged records";
@@ -103,10 +105,45 @@ fn a_loss_is_not_accepted_while_a_group_would_skip_new_records() {
 
     cluster.retry_until("group describe billing", 0, "beyond the end in 1 partition");
     cluster.expect("partition accept-loss --dry-run", 0, "billing is beyond the end of orders-0");
-    cluster.expect("partition accept-loss --yes", 10, "would skip new records: billing");
 
-    cluster.run("group seek billing --topic orders:0 --to start --yes");
+    // Once a producer has reached the offset of the group, nothing else shows that it is too far.
     cluster.run("produce orders again");
-    cluster.run("partition accept-loss --yes");
+    cluster.expect("partition accept-loss --yes", 10, "can skip new records: billing");
+    cluster.run("group seek billing --topic orders:0 --to start --yes");
     cluster.expect("group describe billing", 0, "1 record behind");
+
+    cluster.run("group seek billing --topic orders:0 --to end --yes");
+    cluster.run("partition accept-loss --keep-offsets --yes");
+}
+
+#[test]
+fn a_snapshot_from_before_an_orderly_stop_is_a_loss_but_a_failed_start_is_not() {
+    let mut cluster = Cluster::start_with_defaults("stopped-snapshot", 1, &[]);
+    cluster.add_broker();
+    cluster.run("topic create orders -p 1 -r 1");
+    cluster.run("partition move orders:0 --to 2 --yes");
+
+    // A run that never registers ends uncleanly.
+    cluster.stop(2);
+    let listeners = format!("listeners=PLAINTEXT://127.0.0.1:{}", cluster.ports[1].0);
+    let wrong_voter = format!("controller.quorum.voters=1@127.0.0.1:{}", free_port());
+    cluster.start_node(2, &["process.roles=broker", &listeners, &wrong_voter]);
+    cluster.wait_for_log(2, "storage opened");
+    cluster.kill(2);
+    cluster.start_broker(2, &[]);
+    cluster.wait_until_healthy();
+
+    let [disk, snapshot] = ["2", "snapshot"].map(|name| cluster.directory.0.join(name));
+    let node = Pid::from_child(cluster.nodes[1].as_ref().unwrap());
+    kill_process(node, Signal::STOP).unwrap();
+    assert!(Command::new("cp").arg("-a").args([&disk, &snapshot]).status().unwrap().success());
+    kill_process(node, Signal::CONT).unwrap();
+    cluster.wait_until_healthy();
+    cluster.run("produce orders after-the-snapshot");
+
+    cluster.stop(2);
+    fs::remove_dir_all(&disk).unwrap();
+    fs::rename(&snapshot, &disk).unwrap();
+    cluster.start_broker(2, &[]);
+    cluster.retry_until("cluster health", 10, &format!("1 partition {LOSS}: orders-0."));
 }

@@ -212,6 +212,9 @@ impl Lifecycle {
             earlier_incarnations: incarnations.earlier().to_vec(),
             storage: if self.recovery.lossy { StorageHealth::Lossy } else { StorageHealth::Intact },
             clean_shutdown,
+            was_running: !clean_shutdown
+                && !incarnations.has_begun_stop()
+                && self.metadata.image().feature(RECORD_VERSION) >= Some(RELEASE_15_LEVEL),
             cached_topics: if clean_shutdown { Vec::new() } else { self.cached_topics.clone() },
         }
     }

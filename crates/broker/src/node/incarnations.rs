@@ -18,6 +18,8 @@ use chronik_types::Uuid;
 
 pub(super) const FILE: &str = "incarnations";
 const KEY: &str = "incarnation";
+/// Exists from the beginning of an orderly stop until the next registration.
+const STOP_FILE: &str = "stop-begun";
 /// Maximum number of incarnations after repeated starts without a confirmed registration. The file keeps the
 /// oldest and the newest ones.
 const INCARNATIONS_MAX: usize = 256;
@@ -28,6 +30,8 @@ pub(crate) struct Incarnations {
     path: PathBuf,
     earlier: Vec<Uuid>,
     current: Uuid,
+    /// Whether the start has found [`STOP_FILE`].
+    has_begun_stop: bool,
 }
 
 impl Incarnations {
@@ -41,7 +45,8 @@ impl Incarnations {
         if earlier.len() >= INCARNATIONS_MAX {
             earlier.remove(1);
         }
-        let begun = Self { path, earlier, current: env.rng.uuid() };
+        let has_begun_stop = env.disk.exists(&dir.join(STOP_FILE));
+        let begun = Self { path, earlier, current: env.rng.uuid(), has_begun_stop };
         let all: Vec<_> = begun.earlier.iter().copied().chain([begun.current]).collect();
         env.disk.write_atomically(&begun.path, &format(&all))?;
         Ok(begun)
@@ -63,6 +68,11 @@ impl Incarnations {
         self.earlier.len() > 1
     }
 
+    /// Whether the registered run had begun an orderly stop, according to this disk.
+    pub fn has_begun_stop(&self) -> bool {
+        self.has_begun_stop
+    }
+
     /// Removes the earlier incarnations: the controller has registered the current one, or the volumes do not have all
     /// that the earlier ones have written.
     ///
@@ -70,8 +80,21 @@ impl Incarnations {
     /// When the file cannot be written.
     pub fn forget_earlier(&mut self, env: &Env) -> io::Result<()> {
         self.earlier.clear();
-        env.disk.write_atomically(&self.path, &format(&[self.current]))
+        env.disk.write_atomically(&self.path, &format(&[self.current]))?;
+        if std::mem::take(&mut self.has_begun_stop) {
+            env.disk.remove_file(&self.path.with_file_name(STOP_FILE))?;
+        }
+        Ok(())
     }
+}
+
+/// Notes an orderly stop in `dir`, before the controller learns of it. A disk that lacks the note of a stop which the
+/// controller has seen is a snapshot of the running broker.
+///
+/// # Errors
+/// When the file cannot be written.
+pub(crate) fn note_stop(env: &Env, dir: &Path) -> io::Result<()> {
+    env.disk.write_atomically(&dir.join(STOP_FILE), &[])
 }
 
 fn format(incarnations: &[Uuid]) -> Vec<u8> {

@@ -205,6 +205,11 @@ fn all(g: impl Fn() -> Samples, version: u32) -> Vec<Sample> {
         let request = Request::BrokerHeartbeat(BrokerHeartbeat { file: Some(file), ..heartbeat() });
         let request = ForwardedRequest { timeout_ms: 1500, acls: None, request };
         all.push(sample(kind::FORWARD, "file settings", &request, version));
+
+        let snapshot =
+            chronik_controller::RegisterBroker { was_running: true, ..registration(BrokerId(3)) };
+        let request = ForwardedRequest { request: Request::RegisterBroker(snapshot), ..request };
+        all.push(sample(kind::FORWARD, "was running", &request, version));
         all.extend(loss_samples(version));
     }
     for n in 0..REQUESTS {
@@ -345,18 +350,8 @@ fn recovery_samples(version: u32) -> [Sample; 15] {
         replicas: vec![(tp, true), (tp, false)],
     };
     let cached = chronik_controller::RegisterBroker {
-        broker_id,
-        cluster_id: text("c"),
-        incarnation: Uuid([8; 16]),
-        listeners: vec![],
-        internal: None,
-        rack: None,
-        directories: vec![],
-        features: vec![],
-        earlier_incarnations: vec![],
-        storage: chronik_metadata::StorageHealth::Intact,
-        clean_shutdown: false,
         cached_topics: vec![tp.topic_id],
+        ..registration(broker_id)
     };
     [
         forward("AlterOfflineReplicas", Request::AlterOfflineReplicas(offline)),
@@ -461,6 +456,24 @@ struct LaterHeartbeat {
 struct LaterHead {
     #[prost(message, required, tag = "1")]
     content: LaterHeartbeat,
+}
+
+fn registration(broker_id: BrokerId) -> chronik_controller::RegisterBroker {
+    chronik_controller::RegisterBroker {
+        broker_id,
+        cluster_id: "c".to_owned(),
+        incarnation: chronik_types::Uuid([8; 16]),
+        listeners: vec![],
+        internal: None,
+        rack: None,
+        directories: vec![],
+        features: vec![],
+        earlier_incarnations: vec![],
+        storage: chronik_metadata::StorageHealth::Intact,
+        clean_shutdown: false,
+        cached_topics: vec![],
+        was_running: false,
+    }
 }
 
 fn heartbeat() -> BrokerHeartbeat {

@@ -233,18 +233,18 @@ fn no_mark_is_written_while_the_previous_release_can_run() {
 }
 
 #[test]
-fn a_disk_without_the_orderly_stop_of_its_broker_is_a_loss_only_at_another_address() {
-    for (has_moved, clean_shutdown, is_loss) in
-        [(true, false, true), (true, true, false), (false, false, false)]
+fn a_disk_without_the_orderly_stop_that_the_controller_has_seen_is_a_loss() {
+    for (has_stopped, was_running, is_loss) in
+        [(true, true, true), (true, false, false), (false, true, false)]
     {
         let mut cluster = cluster_with(&[]);
         let partition = cluster.create_on(1, &[3]);
-        cluster.send(BrokerHeartbeat { wants_shutdown: true, ..cluster.heartbeat(3) }).unwrap();
+        let last = BrokerHeartbeat { wants_shutdown: has_stopped, ..cluster.heartbeat(3) };
+        cluster.send(last).unwrap();
+        cluster.pass(20, &[1, 2]);
 
-        let address = chronik_metadata::InternalEndpoint { host: "other".to_owned(), port: 1 };
-        let internal = has_moved.then_some(address);
-        let restart = RegisterBroker { internal, clean_shutdown, ..cluster.registration(3) };
-        cluster.register(restart).unwrap();
+        let crashed = RegisterBroker { clean_shutdown: false, ..cluster.registration(3) };
+        cluster.register(RegisterBroker { was_running, ..crashed }).unwrap();
         assert_eq!(cluster.partition(partition).has_unaccepted_loss(), is_loss);
     }
 }

@@ -49,6 +49,9 @@ pub struct RegisterBroker {
     /// After an unclean shutdown, the topics that have had `write.caching` on this broker since its last registration.
     /// The setting can have been removed since. Set from [`crate::RECOVERY_LEVEL`] on.
     pub cached_topics: Vec<TopicId>,
+    /// Whether, according to its disk, the earlier incarnation had not begun an orderly stop. Set from
+    /// [`crate::RELEASE_15_LEVEL`] on.
+    pub was_running: bool,
 }
 
 /// Handles RegisterBroker.
@@ -106,11 +109,8 @@ pub(super) fn handle(
                                manager expires the broker's session.";
                 return Err(ApiError::new(ErrorCode::DuplicateBrokerRegistration, message));
             }
-            // A snapshot of the running broker has its incarnation, but not its orderly stop. At the same address, the
-            // broker was more likely killed during that stop.
-            let is_snapshot = existing.in_controlled_shutdown
-                && !request.clean_shutdown
-                && existing.internal != registration.internal;
+            // A snapshot of the running broker has its incarnation, but not its orderly stop.
+            let is_snapshot = existing.in_controlled_shutdown && request.was_running;
             let has_incarnation =
                 request.earlier_incarnations.contains(&existing.incarnation) && !is_snapshot;
             let intact = same_disk && has_incarnation && request.storage == StorageHealth::Intact;

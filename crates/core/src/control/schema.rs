@@ -159,7 +159,7 @@ messages! {
     struct RegisterBroker {
         1 = broker_id, 2 = cluster_id, 3 = incarnation, 4 = listeners, 5 = internal, 6 = rack,
         7 = directories, 8 = features, 9 = earlier_incarnations, 10 = storage, 11 = clean_shutdown,
-        12 = cached_topics,
+        12 = cached_topics, 13 = was_running,
     }
     struct ReportIncompleteLeader { 1 = broker_id, 2 = broker_epoch, 3 = tp, 4 = leader_epoch }
     struct TransferLeadership {

@@ -239,7 +239,7 @@ layouts! {
     struct ElectLeaderResult { topic, partition, result }
     struct RegisterBroker {
         broker_id, cluster_id, incarnation, listeners, internal, rack, directories, features,
-        earlier_incarnations, storage, clean_shutdown; cached_topics
+        earlier_incarnations, storage, clean_shutdown; cached_topics; was_running
     }
     // A node with version 1 rejects this one as unknown.
     struct TransferLeadership { broker_id, broker_epoch, topic_id, partition, leader_epoch, to }

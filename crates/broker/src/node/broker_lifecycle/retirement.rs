@@ -15,7 +15,11 @@ use chronik_raft::{DepartedVoters, TransferError};
 use chronik_types::{BrokerId, LeaderEpoch, Monotonic};
 
 use crate::node::broker_lifecycle::Lifecycle;
+use crate::node::incarnations;
+use crate::node::start::primary_dir;
 
+/// The longest wait for the note of a stop.
+const NOTE_TIMEOUT: Duration = Duration::from_secs(1);
 /// Interval between heartbeats that request the shutdown.
 const SHUTDOWN_POLL_INTERVAL: Duration = Duration::from_millis(20);
 /// Interval between checks whether a controller can still respond.
@@ -43,6 +47,7 @@ impl Lifecycle {
 
     /// Completes when the controller permits the shutdown, or the request fails.
     async fn shutdown_permitted(&self) {
+        self.note_stop().await;
         loop {
             match self.heartbeat(|plain| BrokerHeartbeat { wants_shutdown: true, ..plain }).await {
                 Ok((reply, _)) if reply.should_shut_down => return,
@@ -52,6 +57,18 @@ impl Lifecycle {
                     return;
                 }
             }
+        }
+    }
+
+    /// A full or hanging disk must not keep the leaderships here. Without the note, only a stop that also ends
+    /// uncleanly is taken for a loss.
+    async fn note_stop(&self) {
+        let env = self.env.clone();
+        let dir = primary_dir(&self.options).to_owned();
+        let note = chronik_env::blocking(move || incarnations::note_stop(&env, &dir));
+        let noted = tokio::time::timeout(NOTE_TIMEOUT, note).await;
+        if let Err(error) = noted.unwrap_or_else(|elapsed| Err(elapsed.into())) {
+            tracing::warn!(%error, "cannot note the stop in the data directory");
         }
     }
 

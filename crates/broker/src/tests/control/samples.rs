@@ -232,6 +232,7 @@ pub(super) fn request(kind: usize, g: &mut Samples) -> Request {
             storage: if g.flag() { StorageHealth::Intact } else { StorageHealth::Lossy },
             clean_shutdown: g.flag(),
             cached_topics: Vec::new(),
+            was_running: false,
         }),
         7 => Request::BrokerHeartbeat(BrokerHeartbeat {
             broker_id: g.broker(),

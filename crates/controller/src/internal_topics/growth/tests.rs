@@ -75,6 +75,9 @@ fn a_second_replica_does_not_raise_the_minimum_of_transactions() {
     settle(&mut cluster, &[("transaction.state.log.replication.factor", "2")]);
     assert_eq!(replica_counts(&cluster, TRANSACTIONS), [2]);
     assert_eq!(cluster.committed.topic(id(TRANSACTIONS)).unwrap().configs[MinIsr::KEY], "1");
+
+    let notices = crate::overridden_settings(cluster.controller.options(), &cluster.committed);
+    assert!(notices.iter().all(|notice| !notice.key.ends_with("min.isr")), "{notices:?}");
 }
 
 #[test]
