@@ -74,6 +74,8 @@ pub(crate) struct Lifecycle {
     recovery: RecoveryReport,
     /// The topics that had `write.caching` in the last run.
     cached_topics: Vec<TopicId>,
+    /// Whether the registration reports a missing note of a stop. The image has no levels yet at that time.
+    has_stop_notes: bool,
     /// Whether the controlled shutdown has started. It ends the regular heartbeats.
     retiring: watch::Sender<bool>,
 }
@@ -98,8 +100,14 @@ impl Lifecycle {
             storage,
             recovery,
             cached_topics,
+            has_stop_notes: false,
             retiring: watch::Sender::new(false),
         }
+    }
+
+    /// Sets whether the controllers know the note of an orderly stop.
+    pub fn with_stop_notes(self, has_stop_notes: bool) -> Self {
+        Self { has_stop_notes, ..self }
     }
 
     /// Registers this incarnation and waits, without a time limit, until the broker is unfenced.
@@ -212,9 +220,7 @@ impl Lifecycle {
             earlier_incarnations: incarnations.earlier().to_vec(),
             storage: if self.recovery.lossy { StorageHealth::Lossy } else { StorageHealth::Intact },
             clean_shutdown,
-            was_running: !clean_shutdown
-                && !incarnations.has_begun_stop()
-                && self.metadata.image().feature(RECORD_VERSION) >= Some(RELEASE_15_LEVEL),
+            was_running: self.has_stop_notes && !clean_shutdown && !incarnations.has_begun_stop(),
             cached_topics: if clean_shutdown { Vec::new() } else { self.cached_topics.clone() },
         }
     }

@@ -12,7 +12,7 @@ use std::path::{Path, PathBuf};
 
 use chronik_controller::{
     FEATURES, JOURNAL_2_LEVEL, JOURNAL_4_LEVEL, RECORD_VERSION, RECOVERY_LEVEL, RELEASE_14_LEVEL,
-    protocol_version,
+    RELEASE_15_LEVEL, protocol_version,
 };
 use chronik_core::node::versioned_text;
 use chronik_env::Env;
@@ -80,6 +80,11 @@ impl FeatureFile {
     /// Whether the cluster has ended the way back to one journal for all data directories.
     pub fn has_volumes(&self) -> bool {
         self.level(RECORD_VERSION) >= RECOVERY_LEVEL
+    }
+
+    /// Whether the controllers know the note of an orderly stop.
+    pub fn has_stop_notes(&self) -> bool {
+        self.level(RECORD_VERSION) >= RELEASE_15_LEVEL
     }
 
     /// Refuses nodes that are too old for these levels. Nodes that are only controllers do not register, so the

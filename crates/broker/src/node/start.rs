@@ -242,6 +242,7 @@ impl Starting {
             let (env, options) = (self.env, self.options);
             let cached_topics = cached_topics::read(&*env.disk, primary_dir(&options))
                 .map_err(StartError::CachedTopics)?;
+            let has_stop_notes = self.features.has_stop_notes();
             let shared = self.data_directories.shared();
             let mut storage_options = storage_options(&options, shared, &identity, &self.features);
             storage_options.journal.durable_group =
@@ -334,7 +335,8 @@ impl Starting {
                 controller.clone(),
                 self.incarnations,
                 (storage.clone(), report, cached_topics),
-            );
+            )
+            .with_stop_notes(has_stop_notes);
 
             let committed = metadata.committed();
             let parts = CoreParts { storage, metadata, committed, controller, metrics, stopped };
