@@ -4,7 +4,7 @@
 //! A configuration does not show whether there are other brokers, but their ZooKeeper does: the first node holds an
 //! ephemeral znode there, and the others are refused.
 //!
-//! **Invariant:** a single broker does not depend on a ZooKeeper that does not run. It starts, and asks again later.
+//! **Invariant:** at most one broker starts while their ZooKeeper does not run: the one with the ID 1. It asks again later.
 
 mod session;
 
@@ -160,9 +160,10 @@ impl Candidate {
                 format!("ZooKeeper runs, but cannot be asked for other brokers ({error})");
             return Err(self.refusal(evidence));
         }
-        if let Some(sign) = &self.zookeeper.sign_of_other_brokers {
+        if !self.zookeeper.is_first_broker {
             return Err(self.refusal(format!(
-                "{sign} suggests several brokers, and ZooKeeper cannot be asked ({error})"
+                "ZooKeeper cannot be asked for other brokers ({error}), and only the broker with \
+                 broker.id=1 starts without it"
             )));
         }
         tracing::warn!(

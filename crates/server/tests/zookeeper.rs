@@ -204,15 +204,29 @@ fn a_refused_broker_does_not_replace_the_first_one_during_its_restart() {
 }
 
 #[test]
-fn without_a_response_a_broker_starts_unless_others_appear() {
+fn without_a_response_only_the_broker_with_the_id_1_starts() {
+    let directory = Directory::new("zookeeper-removed");
+    let connect = format!("KAFKA_ZOOKEEPER_CONNECT=127.0.0.1:{}", free_port());
+    let start = |name, id| Broker::start(&directory, name, &format!("{connect} {id}"));
+
+    let first = start("one", "KAFKA_BROKER_ID=1");
+    let others =
+        [start("zero", "KAFKA_BROKER_ID=0"), start("two", "KAFKA_BROKER_ID=2"), start("none", "")];
+
+    first.ready();
+    for other in others {
+        other.refused("only the broker with broker.id=1 starts without it");
+    }
+    Broker::start(&directory, "zero", "KAFKA_BROKER_ID=0").ready();
+}
+
+#[test]
+fn a_broker_stops_if_a_late_zookeeper_has_another_one() {
     let directory = Directory::new("zookeeper-late");
     let port = free_port();
-    let connect = format!("KAFKA_ZOOKEEPER_CONNECT=127.0.0.1:{port}");
-    let [first, second, third] = [0, 1, 2].map(|id| {
-        Broker::start(&directory, &id.to_string(), &format!("{connect} KAFKA_BROKER_ID={id}"))
-    });
-    third.refused("the broker ID 2 suggests several brokers");
-    let mut brokers = [first.ready(), second.ready()];
+    let variables = format!("KAFKA_ZOOKEEPER_CONNECT=127.0.0.1:{port} KAFKA_BROKER_ID=1");
+    let started = ["first", "second"].map(|name| Broker::start(&directory, name, &variables));
+    let mut brokers = started.map(Broker::ready);
 
     start_zookeeper(port);
     let find_ended =

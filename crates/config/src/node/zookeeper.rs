@@ -6,6 +6,7 @@ use super::{HostPort, Quorum, values::Values};
 use crate::{Origin, settings::Setting};
 
 const DEFAULT_PORT: u16 = 2181;
+const FIRST_BROKER: BrokerId = BrokerId(1);
 
 /// `zookeeper.connect` of a node that is a cluster of its own. That is wrong if another broker has the same value.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -16,9 +17,9 @@ pub struct ZooKeeper {
     pub servers: Vec<HostPort>,
     /// The path behind the servers, or an empty string. Kafka has one cluster for each path.
     pub chroot: String,
-    /// A setting that the configuration of a single broker rarely has. Its absence proves nothing: brokers can have
-    /// the IDs 0 and 1, or none.
-    pub sign_of_other_brokers: Option<String>,
+    /// Whether the configuration states the broker ID 1. The brokers of one ZooKeeper state different IDs, or none, so
+    /// this holds for at most one of them.
+    pub is_first_broker: bool,
 }
 
 pub(super) fn resolve(
@@ -33,6 +34,8 @@ pub(super) fn resolve(
         return None;
     }
 
+    let states_id = values.is_set("node.id") || values.int("broker.id") >= 0;
+
     let (servers, chroot) = value.split_at(value.find('/').unwrap_or(value.len()));
     let address = |server: &str| {
         HostPort::parse(server).or_else(|| HostPort::parse(&format!("{server}:{DEFAULT_PORT}")))
@@ -41,16 +44,6 @@ pub(super) fn resolve(
         origin,
         servers: servers.split(',').filter_map(address).collect(),
         chroot: chroot.trim_end_matches('/').to_owned(),
-        sign_of_other_brokers: sign_of_other_brokers(values, node),
-    })
-}
-
-fn sign_of_other_brokers(values: &Values<'_>, node: BrokerId) -> Option<String> {
-    if node.0 > 1 {
-        return Some(format!("the broker ID {node}"));
-    }
-    ["default.replication.factor", "offsets.topic.replication.factor"].into_iter().find_map(|key| {
-        let replicas = values.set_number(key).filter(|replicas| *replicas > 1)?;
-        Some(format!("{key}={replicas}"))
+        is_first_broker: states_id && node == FIRST_BROKER,
     })
 }

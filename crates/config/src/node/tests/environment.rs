@@ -105,22 +105,22 @@ fn keys_of_other_versions_and_vendors_cause_one_notice_for_each_reason() {
 }
 
 #[test]
-fn a_node_without_a_quorum_knows_its_zookeeper_and_signs_of_other_brokers() {
+fn a_node_without_a_quorum_knows_its_zookeeper_and_whether_it_is_the_first_broker() {
     let zookeeper = |variables: &str| parse(&with_variables("", variables)).unwrap().zookeeper;
     let found = zookeeper("KAFKA_CFG_ZOOKEEPER_CONNECT=a:22181,b/kafka/one/").unwrap();
     let servers = Vec::from_iter(found.servers.iter().map(ToString::to_string));
     assert_eq!((servers.join(","), &*found.chroot), ("a:22181,b:2181".to_owned(), "/kafka/one"));
 
-    for (variables, sign) in [
-        ("", None),
-        ("KAFKA_BROKER_ID=0", None),
-        ("KAFKA_BROKER_ID=-1", None),
-        ("KAFKA_BROKER_ID=1 KAFKA_OFFSETS_TOPIC_REPLICATION_FACTOR=1", None),
-        ("KAFKA_BROKER_ID=2", Some("the broker ID 2")),
-        ("KAFKA_DEFAULT_REPLICATION_FACTOR=2", Some("default.replication.factor=2")),
+    for (variables, is_first) in [
+        ("", false),
+        ("KAFKA_BROKER_ID=-1", false),
+        ("KAFKA_BROKER_ID=0", false),
+        ("KAFKA_BROKER_ID=1", true),
+        ("KAFKA_NODE_ID=1", true),
+        ("KAFKA_BROKER_ID=2", false),
     ] {
         let found = zookeeper(&format!("KAFKA_ZOOKEEPER_CONNECT=a:2181 {variables}")).unwrap();
-        assert_eq!(found.sign_of_other_brokers.as_deref(), sign, "{variables}");
+        assert_eq!(found.is_first_broker, is_first, "{variables}");
     }
 
     assert!(zookeeper("KAFKA_ZOOKEEPER_CONNECT=").is_none());
