@@ -3,7 +3,7 @@
 import json
 from concurrent.futures import ThreadPoolExecutor
 
-from connect_cluster import FAILED, INVALID, MASK, NOT_FOUND, PARTIAL, PASSWORD, UNEXPECTED_STATE, USAGE
+from connect_cluster import FAILED, INVALID, MASK, NOT_FOUND, PARTIAL, PASSWORD, UNEXPECTED_STATE, USAGE, wait_for
 from connectors import Sink
 from workers import SINK, SOURCE
 
@@ -198,11 +198,17 @@ def test_a_connector_is_not_pruned_for_one_that_fails(cluster, tmp_path):
 
 def test_workers_are_suggested_without_a_cluster(cluster):
     urls = sorted(worker.url for worker in cluster.workers)
-    # A group has the metadata of its members only between rebalances.
-    cluster.await_group("Stable")
 
-    output = cluster.chronik("connector", "list", connect="", code=INVALID)
-    listed = cluster.console(node=3).get("/connectors")
+    # A group has the metadata of its members only between rebalances. The fixture's deletions cause several, and the
+    # group is stable for a moment before each of them.
+    def is_suggested():
+        return f"announce {', '.join(urls)}." in cluster.chronik("connector", "list", connect="", code=INVALID)
 
-    assert f"announce {', '.join(urls)}." in output
-    assert (listed["clusters"], listed["connectors"], listed["announced_workers"]) == ([], [], urls)
+    def is_listed():
+        listed = console.get("/connectors")
+        assert (listed["clusters"], listed["connectors"]) == ([], [])
+        return listed["announced_workers"] == urls
+
+    console = cluster.console(node=3)
+    wait_for("the workers in the help", is_suggested)
+    wait_for("the workers in the console", is_listed)
