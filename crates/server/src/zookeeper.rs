@@ -29,7 +29,10 @@ const LOOKUP_TIMEOUT: Duration = Duration::from_secs(2);
 /// The pause between attempts during the start.
 const START_PAUSE: Duration = Duration::from_millis(250);
 /// The pause between attempts of a running node.
-const RUNNING_PAUSE: Duration = Duration::from_secs(2);
+const RUNNING_PAUSE: Duration = Duration::from_secs(1);
+/// The time that other brokers leave to the one with the ID 1 after ZooKeeper has responded. That broker can have
+/// started without ZooKeeper, and so have the records.
+const HEAD_START: Duration = Duration::from_secs(4);
 
 /// This file marks the data directory of a refused node. Otherwise that node would take the znode during a restart of
 /// the first one, and its clients would find other records.
@@ -120,9 +123,18 @@ struct Candidate {
     directory: PathBuf,
 }
 
+/// What an attempt does with its session.
+#[derive(Clone, Copy)]
+enum Goal {
+    Probe,
+    Register,
+}
+
 /// The result of an attempt to create the znode.
 enum Attempt {
     Registered(Session),
+    /// ZooKeeper responds, and the node has not asked for the znode.
+    Available,
     /// The znode has the name of another broker.
     Taken(String),
     Unavailable {
@@ -138,9 +150,14 @@ impl Candidate {
     async fn register_at_start(&self) -> Result<Option<Session>, SeveralBrokers> {
         tracing::info!("asking ZooKeeper whether this node is the only broker");
         let started = self.env.clock.monotonic();
+        let mut goal = if self.zookeeper.is_first_broker { Goal::Register } else { Goal::Probe };
         let (error, is_running) = loop {
-            match self.attempt().await {
+            match self.attempt(goal).await {
                 Attempt::Registered(session) => return Ok(Some(session)),
+                Attempt::Available => {
+                    sleep(HEAD_START).await;
+                    goal = Goal::Register;
+                }
                 // The other broker is this one, which a user has started a second time.
                 Attempt::Taken(other) if self.is_directory_in_use() => {
                     return Err(self.refusal_for(&other));
@@ -189,10 +206,10 @@ impl Candidate {
                 }
                 sleep(RUNNING_PAUSE).await;
 
-                match self.attempt().await {
+                match self.attempt(Goal::Register).await {
                     Attempt::Registered(new) => session = Some(new),
                     Attempt::Taken(other) => return other,
-                    Attempt::Unavailable { .. } => {}
+                    Attempt::Available | Attempt::Unavailable { .. } => {}
                 }
             }
         };
@@ -208,7 +225,7 @@ impl Candidate {
     }
 
     /// Tries each server once.
-    async fn attempt(&self) -> Attempt {
+    async fn attempt(&self, goal: Goal) -> Attempt {
         let mut error = io::Error::other("the setting has no valid address");
         let mut wait = REMOVED_WAIT;
         let mut is_running = false;
@@ -229,7 +246,15 @@ impl Candidate {
                     let stream = Session::connect(address).await?;
                     is_running = true;
                     wait = STARTING_WAIT;
-                    self.create_znode(Session::open(stream).await?).await
+
+                    let session = Session::open(stream).await?;
+                    match goal {
+                        Goal::Register => self.create_znode(session).await,
+                        Goal::Probe => {
+                            session.close().await;
+                            Ok(Attempt::Available)
+                        }
+                    }
                 };
                 match attempt.await {
                     Ok(attempt) => return attempt,

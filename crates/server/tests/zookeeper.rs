@@ -221,6 +221,19 @@ fn without_a_response_only_the_broker_with_the_id_1_starts() {
 }
 
 #[test]
+fn a_late_zookeeper_stays_with_the_broker_that_has_started_without_it() {
+    let directory = Directory::new("zookeeper-repaired");
+    let port = free_port();
+    let connect = format!("KAFKA_ZOOKEEPER_CONNECT=127.0.0.1:{port}");
+    let start = |id| Broker::start(&directory, id, &format!("{connect} KAFKA_BROKER_ID={id}"));
+    let mut first = start("1").ready();
+
+    start_zookeeper(port);
+    start("2").refused("runs with the same ZooKeeper");
+    assert!(first.process.try_wait().unwrap().is_none());
+}
+
+#[test]
 fn a_broker_stops_if_a_late_zookeeper_has_another_one() {
     let directory = Directory::new("zookeeper-late");
     let port = free_port();
