@@ -248,3 +248,19 @@ fn a_disk_without_the_orderly_stop_that_the_controller_has_seen_is_a_loss() {
         assert_eq!(cluster.partition(partition).has_unaccepted_loss(), is_loss);
     }
 }
+
+#[test]
+fn a_snapshot_from_before_the_registration_is_a_loss_only_after_an_orderly_stop() {
+    for has_stopped in [true, false] {
+        let mut cluster = cluster_with(&[]);
+        let partition = cluster.create_on(1, &[3]);
+        let last = BrokerHeartbeat { wants_shutdown: has_stopped, ..cluster.heartbeat(3) };
+        cluster.send(last).unwrap();
+        cluster.pass(20, &[1, 2]);
+
+        let mut snapshot = RegisterBroker { clean_shutdown: false, ..cluster.registration(3) };
+        snapshot.earlier_incarnations.insert(0, Uuid([9; 16]));
+        cluster.register(snapshot).unwrap();
+        assert_eq!(cluster.partition(partition).has_unaccepted_loss(), has_stopped);
+    }
+}

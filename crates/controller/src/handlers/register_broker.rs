@@ -109,8 +109,11 @@ pub(super) fn handle(
                                manager expires the broker's session.";
                 return Err(ApiError::new(ErrorCode::DuplicateBrokerRegistration, message));
             }
-            // A snapshot of the running broker has its incarnation, but not its orderly stop.
-            let is_snapshot = existing.in_controlled_shutdown && request.was_running;
+            // A snapshot of the running broker has its incarnation, but not its orderly stop. One from before the
+            // registration has the note of an earlier stop, and still lists the incarnation of that stop first.
+            let is_confirmed = request.earlier_incarnations.first() == Some(&existing.incarnation);
+            let is_snapshot =
+                existing.in_controlled_shutdown && (request.was_running || !is_confirmed);
             let has_incarnation =
                 request.earlier_incarnations.contains(&existing.incarnation) && !is_snapshot;
             let intact = same_disk && has_incarnation && request.storage == StorageHealth::Intact;
