@@ -117,6 +117,21 @@ fn a_loss_is_not_accepted_while_a_group_would_skip_new_records() {
 }
 
 #[test]
+fn a_loss_is_not_accepted_while_the_offsets_of_a_group_cannot_be_read() {
+    let settings = ["offsets.topic.num.partitions=3", "offsets.topic.replication.factor=1"];
+    let mut cluster = Cluster::start("group-unknown", &settings);
+    create_on_node_3(&cluster, "orders");
+    replace_disk_of_node_3(&mut cluster);
+    cluster.retry_until("cluster health", 10, "Not healthy: 1 problem.\n\n1 partition may");
+    cluster.run("group seek billing --topic orders --to start --yes");
+    cluster.run("partition move __consumer_offsets:0 --to 2 --yes");
+
+    cluster.stop(2);
+    cluster.retry_until("partition accept-loss --dry-run", 0, "some groups are unchecked");
+    cluster.expect("partition accept-loss --yes", 10, "offsets of some groups cannot be read");
+}
+
+#[test]
 fn a_snapshot_from_before_an_orderly_stop_is_a_loss_but_a_failed_start_is_not() {
     let mut cluster = Cluster::start_with_defaults("stopped-snapshot", 1, &[]);
     cluster.add_broker();

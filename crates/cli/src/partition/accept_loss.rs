@@ -29,7 +29,7 @@ pub struct AcceptLossArgs {
     /// Only list the partitions that may have lost records
     #[arg(long)]
     dry_run: bool,
-    /// Accept although groups have read these partitions, because you have checked their offsets
+    /// Accept although groups can have read these partitions, because you have checked their offsets
     #[arg(long)]
     keep_offsets: bool,
     /// Do not ask for confirmation
@@ -80,6 +80,8 @@ struct Readers {
     warnings: Vec<String>,
     /// Each can be too far, also below the end: producers can have passed its offset since the loss.
     groups: Vec<String>,
+    /// Whether the offsets of all groups were read.
+    is_complete: bool,
 }
 
 impl Readers {
@@ -94,7 +96,11 @@ impl Readers {
             !offsets.is_empty()
         });
 
-        let mut readers = Self { warnings: positions.unchecked.warnings(), groups: Vec::new() };
+        let mut readers = Self {
+            warnings: positions.unchecked.warnings(),
+            groups: Vec::new(),
+            is_complete: positions.unchecked.is_empty() && !positions.lacks_groups,
+        };
         if positions.lacks_groups {
             readers
                 .warnings
@@ -114,13 +120,21 @@ impl Readers {
 
     /// The problem is the only reminder of a group that would skip records.
     fn check(&self) -> Result<()> {
-        if self.groups.is_empty() {
-            return Ok(());
+        if !self.groups.is_empty() {
+            let text = format!("these groups can skip new records: {}", self.groups.join(", "));
+            let help = "Move each back with `chronik group seek GROUP --topic TOPIC:PARTITION --to start`. When the \
+                        offsets are right, repeat this command with `--keep-offsets`.";
+            return Err(Failure::new(Exit::ConditionNotMet, text).help(help));
         }
-        let text = format!("these groups can skip new records: {}", self.groups.join(", "));
-        let help = "Move each back with `chronik group seek GROUP --topic TOPIC:PARTITION --to start`. When the offsets \
-                    are right, repeat this command with `--keep-offsets`.";
-        Err(Failure::new(Exit::ConditionNotMet, text).help(help))
+
+        if !self.is_complete {
+            let text =
+                "the offsets of some groups cannot be read, and such a group can skip new records";
+            let help = "Repeat this command when all nodes run, as a user who may describe all groups. If you have \
+                        checked the offsets yourself, add `--keep-offsets`.";
+            return Err(Failure::new(Exit::ConditionNotMet, text).help(help));
+        }
+        Ok(())
     }
 }
 

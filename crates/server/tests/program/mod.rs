@@ -430,7 +430,7 @@ impl Cluster {
     pub fn accept_loss(&self, partition: &str) {
         let health = self.retry_until("cluster health", 10, "may have lost acknowledged records");
         assert!(health.contains(partition), "{health}");
-        self.run("partition accept-loss --yes");
+        self.run("partition accept-loss --keep-offsets --yes");
         self.wait_until_healthy();
     }
 
