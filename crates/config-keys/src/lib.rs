@@ -16,6 +16,7 @@ mod effective;
 mod group;
 mod group_config;
 mod group_rules;
+mod log_filter;
 mod offset_reset;
 mod table_config;
 mod topic;
@@ -31,6 +32,7 @@ pub use group_config::{
     DeadLetterConfig, GroupConfig, MembershipConfig, MigrationPolicy, QueueConfig,
 };
 pub use group_rules::{dead_letter_topic, group_default_notices, validate_group_configs};
+pub use log_filter::is_log_filter;
 pub use offset_reset::OffsetReset;
 pub use table_config::{
     PartitionTransform, TableConfig, TableMode, TablePartitioning, TableValueFormat,

@@ -84,6 +84,8 @@ pub enum Check {
     EachOf(&'static [&'static str]),
     /// A string that is not empty.
     NonEmpty,
+    /// A [log filter](crate::is_log_filter).
+    LogFilter,
     /// `*`, or a list of `partition:broker`.
     ThrottledReplicas,
     /// A list of `address:count`.

@@ -192,6 +192,10 @@ fn check_message(key: &ConfigKey, value: &Value) -> Option<String> {
         (Check::NonEmpty, Value::Text(text)) if text.is_empty() => {
             Some("String must be non-empty".to_owned())
         }
+        (Check::LogFilter, Value::Text(text)) if !crate::is_log_filter(text) => Some(
+            "use error, warn, info, debug, trace, or a filter such as info,chronik_net=debug"
+                .to_owned(),
+        ),
         (Check::ThrottledReplicas, Value::List(list)) if !are_throttled_replicas(list) => {
             Some(format!(
                 "{} must be the literal '*' or a list of replicas in the following format: \

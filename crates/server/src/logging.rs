@@ -51,6 +51,13 @@ impl LogLevel {
 /// stopped node, so its level is lower unless the filter names it.
 fn filter(level: &str) -> Result<EnvFilter, InvalidLevel> {
     let level = level.trim();
+    if !chronik_config_keys::is_log_filter(level) {
+        return Err(InvalidLevel { level: level.to_owned() });
+    }
+
+    // Without a level of their own, the other modules would not even log errors.
+    let has_general_level = level.split(',').any(|directive| !directive.contains('='));
+    let default = if has_general_level { "" } else { "info," };
     let silent = level.eq_ignore_ascii_case("error") || level.eq_ignore_ascii_case("off");
     let is_verbose = ["debug", "trace"].iter().any(|name| level.eq_ignore_ascii_case(name));
     let raft_filter = match is_verbose {
@@ -59,7 +66,7 @@ fn filter(level: &str) -> Result<EnvFilter, InvalidLevel> {
         false => ",openraft=error",
     };
     let parts: String = level.split(',').flat_map(parts_of_broker).collect();
-    let text = format!("{level}{parts}{raft_filter}");
+    let text = format!("{default}{level}{parts}{raft_filter}");
     EnvFilter::builder().parse(text).map_err(|_| InvalidLevel { level: level.to_owned() })
 }
 
@@ -95,11 +102,17 @@ mod tests {
     }
 
     #[test]
+    fn a_filter_for_one_module_does_not_silence_the_others() {
+        let shown = filter("chronik_net=debug").unwrap().to_string();
+        assert!(shown.split(',').any(|directive| directive == "info"), "{shown}");
+    }
+
+    #[test]
     fn valid_levels_and_filters_are_accepted() {
         for level in ["info", "WARN", "info,chronik_net=debug"] {
             assert!(filter(level).is_ok(), "{level}");
         }
-        for level in ["loud=very", "info,=,"] {
+        for level in ["loud=very", "info,=,", "warning", ""] {
             assert!(filter(level).is_err(), "{level}");
         }
     }

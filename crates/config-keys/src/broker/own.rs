@@ -68,6 +68,8 @@ broker_table! { OWN;
         "The scopes that the web console requests, separated by spaces. Some providers issue refresh tokens only with offline_access, or need a scope of the cluster.";
     "console.oidc.parameters": String = None, Any, ReadOnly,
         "Further parameters of the login request of the web console, as NAME=VALUE separated by spaces. Auth0 issues signed tokens only with audience=API.";
+    "http.allowed.hosts": List = Some(""), Any, ReadOnly,
+        "Further domain names under which clients without a login may use the HTTP listeners, such as kafka.example or *.kafka.example. Addresses, names without a dot and advertised names are always allowed.";
     "http.trusted.proxies": List = Some(""), Any, ReadOnly,
         "The IP addresses or ranges of the proxies in front of the HTTP listeners. The header X-Forwarded-For of their requests names the client, for ACLs, quotas and the audit log.";
     "connect.cluster.NAME.urls": List = None, Any, ReadOnly,
@@ -100,8 +102,8 @@ broker_table! { OWN;
         "The number of worker threads; 0 means one for each core. The threads and buffers for reads and writes of segments follow this number. For several nodes on one machine, divide the cores between them.";
     "log.format": String = Some("text"), OneOf(&["text", "json"]), ReadOnly,
         "The format of the log output of this process.";
-    "log.level": String = Some("info"), NonEmpty, ClusterWide,
-        "The level of the log output of this process: error, warn, info, debug, trace, or a filter by module.";
+    "log.level": String = Some("info"), LogFilter, ClusterWide,
+        "The level of the log output of this process: error, warn, info, debug, trace, or a filter by module, such as info,chronik_net=debug.";
     "log.dirs.lost": String = None, Any, ReadOnly,
         "The IDs of data directories whose records are given up, separated by commas. A node that misses a directory prints its ID.";
     "journal.dir": String = None, Any, ReadOnly,

@@ -101,7 +101,7 @@ broker_table! { SECURITY;
     "sasl.oauthbearer.expected.audience": List = None, Any, ReadOnly,
         "The accepted audiences of a token.";
     "sasl.oauthbearer.expected.issuer": String = None, Any, ReadOnly,
-        "The required issuer of a token.";
+        "The required issuer of a token. A listener with OAUTHBEARER needs this key, or sasl.oauthbearer.allow.unverified.issuer.";
     "sasl.oauthbearer.jwks.endpoint.refresh.ms": Long = Some("3600000"), Any, ReadOnly,
         "The interval between two refreshes of the keys of an identity provider.";
     "sasl.oauthbearer.jwks.endpoint.retry.backoff.ms": Long = Some("100"), Any, ReadOnly,

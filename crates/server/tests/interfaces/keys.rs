@@ -58,6 +58,7 @@ fn type_of(key: &ConfigKey) -> String {
         Check::EachOf(words) => format!("list of {}", code(words)),
         Check::Any
         | Check::NonEmpty
+        | Check::LogFilter
         | Check::ThrottledReplicas
         | Check::AddressCounts
         | Check::OffsetReset
