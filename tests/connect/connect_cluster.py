@@ -7,7 +7,7 @@ import shutil
 import urllib.request
 
 from harness import Cluster, await_state, free_ports
-from harness.settings import common_settings
+from harness.settings import NODE_SECRET, common_settings
 from workers import GROUP, POLL_S, TIMEOUT_S, Worker, exchange
 
 PASSWORD = "sesame-4711-opens"
@@ -20,7 +20,7 @@ RIGHTS = {
     "operator": ["alter"],
 }
 LOGINS = " ".join(f'user_{user}="login-of-{user}"' for user in ["admin", *RIGHTS])
-SETTINGS = {
+SETTINGS = NODE_SECRET | {
     "journal.file.bytes": 16 << 20,
     "auto.create.topics.enable": "false",
     "audit.enable": "true",

@@ -89,6 +89,7 @@ export async function startWithLogin(issuer, further = []) {
   const port = await freePort();
   const provider = [
     `sasl.oauthbearer.jwks.endpoint.url=${issuer}/keys`,
+    `sasl.oauthbearer.expected.issuer=${issuer}`,
     `console.oidc.issuer=${issuer}`,
     `console.oidc.client.id=${CLIENT_ID}`,
   ];

@@ -9,7 +9,7 @@ import admin
 from features import SECURITY, has_registry, has_security
 from harness import Cluster, Failure, Node, await_state
 from harness.paths import program_under_test
-from harness.settings import REPLICATED, Settings
+from harness.settings import NODE_SECRET, REPLICATED, Settings
 
 TIMEOUT_S = 60
 POLL_S = 0.1
@@ -67,7 +67,7 @@ class ReleaseNode(Node):
         # Earlier releases need not have today's defaults for these keys.
         settings = {"node.id": self.number, "process.roles": "broker,controller"} | super().derived_settings()
         if has_security(self.program):
-            settings |= SECURITY
+            settings |= SECURITY | (NODE_SECRET if self.voters else {})
         if has_registry(self.program):
             settings["schema.registry.listener"] = self.address_of("registry")
         return settings

@@ -24,23 +24,23 @@ ELECTIONS_MAX = 10
 
 @pytest.mark.parametrize("release", [releases.commits()[-1]])
 def test_rolling(tmp_path: Path, host: str, old: Path) -> None:
-    check_rolling(tmp_path, host, old, secret=False)
+    check_rolling(tmp_path, host, old, has_backup=False)
 
 
 @pytest.mark.parametrize("release", [releases.commits()[-1]])
-def test_rolling_secret(tmp_path: Path, host: str, old: Path) -> None:
-    check_rolling(tmp_path, host, old, secret=True)
+def test_rolling_backup(tmp_path: Path, host: str, old: Path) -> None:
+    check_rolling(tmp_path, host, old, has_backup=True)
 
 
-def check_rolling(folder: Path, host: str, old: Path, secret: bool) -> None:
+def check_rolling(folder: Path, host: str, old: Path, has_backup: bool) -> None:
     new = program_under_test()
     raises_level = versions.has_higher_level(new, old, folder, host)
 
     with (
-        ReleaseCluster(folder, host, 3, old, {"cluster.secret": "5e" * 32} if secret else {}) as cluster,
+        ReleaseCluster(folder, host, 3, old, {}) as cluster,
         mirror.source_of(cluster, old) as origin,
     ):
-        tier.connect(cluster, has_backup=secret)
+        tier.connect(cluster, has_backup=has_backup)
         cluster.start()
         state = use_all_features(Contents(cluster, origin))
         with Load(cluster, origin, state) as load:
@@ -55,7 +55,7 @@ def check_rolling(folder: Path, host: str, old: Path, secret: bool) -> None:
         compare(cluster, state)
         tier.await_catalog(cluster, state)
         cluster.stop()
-        restore.check_restore(cluster, state, has_backup=secret)
+        restore.check_restore(cluster, state, has_backup=has_backup)
         cluster.start()
         compare(cluster, state)
         eventually(lambda: console.check_sessions(cluster, state))

@@ -36,11 +36,11 @@ pub use connection_limits::{AcceptLimits, AddressLimits, ConnectionLimits};
 pub use error::{ConfigError, Origin};
 pub use image::DataDirectory;
 pub use node::{
-    AdminListener, AdminUsers, Authorizer, ClientAuth, Cluster, Concurrency, ConsoleMode, Exposure,
-    Groups, HostPort, HttpAddress, HttpProxy, IdentityProvider, Journal, Listener, LogFormat,
-    Memory, Network, NodeAuthentication, NodeConfig, OidcClient, Quorum, RegistryListener, Roles,
-    Sasl, SetupFile, Store, Tier, Tls, TlsVersions, Voter, ZooKeeper, parse,
-    warning_of_unused_keys,
+    AdminListener, AdminUsers, AllowedHosts, Authorizer, ClientAuth, Cluster, Concurrency,
+    ConsoleMode, Exposure, Groups, HostPort, HttpAddress, HttpProxy, IdentityProvider, Journal,
+    Listener, LogFormat, Memory, Network, NodeAuthentication, NodeConfig, OidcClient, Quorum,
+    RegistryListener, Roles, Sasl, SetupFile, Store, Tier, Tls, TlsVersions, Voter, ZooKeeper,
+    parse, warning_of_unused_keys,
 };
 pub use show::{Row, rows};
 pub use sources::{ConfigFile, Machine, Sources, UnreadableConfig};

@@ -1,6 +1,7 @@
 //! Typed configuration of a node.
 
 mod admin_listener;
+mod allowed_hosts;
 mod cluster;
 mod connect;
 mod console;
@@ -33,6 +34,7 @@ use chronik_security::{jaas, quota::Windows};
 use chronik_types::{BrokerId, Secret, Uuid};
 
 pub use self::admin_listener::{AdminListener, AdminUsers};
+pub use self::allowed_hosts::AllowedHosts;
 pub use self::cluster::{Cluster, Quorum, Roles, Voter};
 pub use self::console::{ConsoleMode, OidcClient};
 pub use self::exposures::Exposure;
@@ -84,6 +86,8 @@ pub struct NodeConfig {
     pub console: ConsoleMode,
     /// `console.oidc.*`; `None` if users log in only with passwords.
     pub oidc_client: Option<OidcClient>,
+    /// `http.allowed.hosts`, with the own names of the node.
+    pub allowed_hosts: AllowedHosts,
     /// `http.trusted.proxies`.
     pub trusted_proxies: Vec<chronik_security::acl::Host>,
     /// `log.dirs`, or `log.dir`; at least one.
@@ -300,12 +304,7 @@ pub fn parse(sources: &Sources) -> Result<NodeConfig, Vec<ConfigError>> {
     let only_voter = only_voter && !quorum.voters.is_empty();
     listener_security::check_super_users(&mut values);
     node_authentication::restrict_listeners(&values, &mut listeners.all);
-    let node_authentication = node_authentication::resolve(
-        &mut values,
-        &listeners.all,
-        only_voter,
-        &sources.machine.new_secret,
-    );
+    let node_authentication = node_authentication::resolve(&mut values, &listeners.all, only_voter);
     let authorizer = listener_security::authorizer(&mut values);
     let oidc_client = console::oidc_client(&mut values, &listeners.all);
     let trusted_proxies = http_address::trusted_proxies(&mut values);
@@ -313,6 +312,13 @@ pub fn parse(sources: &Sources) -> Result<NodeConfig, Vec<ConfigError>> {
     let in_image = image::is_image(&sources.environment);
     let registry_listener = registry_listener::resolve(&mut values, &listeners.all, in_image);
     let http_proxy = http_proxy::resolve(&mut values, &listeners.all, sources.machine.memory_bytes);
+    let http_addresses = [
+        admin_listener.as_ref().map(|admin| &admin.address),
+        registry_listener.as_ref().map(|registry| &registry.address),
+        http_proxy.as_ref().map(|proxy| &proxy.address),
+    ];
+    let allowed_hosts =
+        allowed_hosts::resolve(&mut values, &listeners.all, http_addresses.into_iter().flatten());
     let is_secured = authorizer.is_some()
         || http_proxy.as_ref().is_some_and(|proxy| proxy.address.tls.is_some())
         || listeners.all.iter().any(|listener| listener.security_protocol() != 0)
@@ -362,6 +368,7 @@ pub fn parse(sources: &Sources) -> Result<NodeConfig, Vec<ConfigError>> {
         connect: connect::resolve(&mut values),
         console: console::mode(&values),
         oidc_client,
+        allowed_hosts,
         trusted_proxies,
         log_dirs,
         network: network(&mut values, memory_bytes),

@@ -13,6 +13,7 @@ use crate::{
 
 /// Shown instead of a secret.
 const HIDDEN: &str = "[hidden]";
+const CLIENT_AUTH: &str = "ssl.client.auth";
 
 /// A value and its origin.
 #[derive(Clone)]
@@ -70,7 +71,7 @@ impl Settings {
         }
 
         settings.check_client_certificates(sources);
-        if settings.has_protocol("SASL_") {
+        if settings.protocols().values().any(|protocol| protocol.starts_with("SASL_")) {
             settings.add_client_users(sources);
         } else {
             for (variable, key, value) in user_variables {
@@ -121,34 +122,43 @@ impl Settings {
         }
     }
 
-    /// Bitnami's scripts have another default than Kafka. Adopting it would lock out the clients of existing nodes.
+    /// Bitnami's scripts require client certificates by default, and Kafka does not. Either guess could be wrong: one
+    /// opens the cluster, and the other locks its clients out.
     fn check_client_certificates(&mut self, sources: &Sources) {
-        let is_bitnami =
-            sources.environment.iter().any(|(variable, _)| variable.starts_with("KAFKA_CFG_"));
-        if is_bitnami
-            && self.has_protocol("SSL")
-            && !self.values.keys().any(|key| key.ends_with("ssl.client.auth"))
-        {
-            self.notices.push(
-                "clients need no certificate, unlike with Bitnami's image; set \
+        let mut variables = sources.environment.iter().map(|(variable, _)| variable);
+        let Some(variable) = variables.find(|variable| variable.starts_with("KAFKA_CFG_")) else {
+            return;
+        };
+
+        for (name, _) in self.protocols().into_iter().filter(|(_, protocol)| protocol == "SSL") {
+            let own_key = format!("listener.name.{}.{CLIENT_AUTH}", name.to_lowercase());
+            let has_key = [CLIENT_AUTH, &own_key].iter().any(|key| self.values.contains_key(*key));
+            if has_key {
+                continue;
+            }
+
+            let reason = format!(
+                "Bitnami's image requires client certificates on listener {name}, and Kafka's does not; set \
                  KAFKA_CFG_SSL_CLIENT_AUTH to required or none"
-                    .to_owned(),
             );
+            let origin = Origin::Environment { variable: variable.clone() };
+            self.errors.push(ConfigError::Rule { origin, key: CLIENT_AUTH.to_owned(), reason });
         }
     }
 
-    /// Whether the protocol of a listener begins with `prefix`.
-    fn has_protocol(&self, prefix: &str) -> bool {
+    /// The security protocol of each listener, by its name. Both are in upper case.
+    fn protocols(&self) -> BTreeMap<String, String> {
         let value = |key: &str| self.values.get(key).map(|set| set.value.to_uppercase());
         let protocols = value("listener.security.protocol.map").unwrap_or_default();
         let protocols: BTreeMap<_, _> =
             protocols.split(',').filter_map(|pair| pair.trim().split_once(':')).collect();
 
         let listeners = value("listeners").or_else(|| value("advertised.listeners"));
-        listeners.unwrap_or_default().split(',').any(|listener| {
-            let name = listener.trim().split(':').next().unwrap_or_default();
-            protocols.get(name).unwrap_or(&name).trim().starts_with(prefix)
-        })
+        let listeners = listeners.unwrap_or_default();
+        let names = listeners.split(',').filter_map(|listener| listener.trim().split(':').next());
+        names
+            .map(|name| (name.to_owned(), protocols.get(name).unwrap_or(&name).trim().to_owned()))
+            .collect()
     }
 
     fn add_client_users(&mut self, sources: &Sources) {

@@ -78,19 +78,11 @@ pub struct Machine {
     pub disk_bytes: Option<u64>,
     /// The host name, advertised if `listeners` has no host.
     pub host_name: Option<String>,
-    /// A new random secret, which errors suggest for `cluster.secret`.
-    pub new_secret: String,
 }
 
 impl Default for Machine {
     fn default() -> Self {
-        Self {
-            memory_bytes: 4 << 30,
-            cores: 2,
-            disk_bytes: None,
-            host_name: None,
-            new_secret: String::new(),
-        }
+        Self { memory_bytes: 4 << 30, cores: 2, disk_bytes: None, host_name: None }
     }
 }
 

@@ -16,7 +16,7 @@ pub(crate) fn detect(disk: &dyn Disk) -> Machine {
     let host_name = uname().nodename().to_str().ok().map(str::to_owned);
     let host_name = host_name.filter(|name| !name.is_empty());
     let cores = std::thread::available_parallelism().map_or(1, usize::from);
-    Machine { memory_bytes, cores, disk_bytes: None, host_name, new_secret: new_secret() }
+    Machine { memory_bytes, cores, disk_bytes: None, host_name }
 }
 
 /// The size of the smallest disk of a node. A directory that does not exist will be on the disk of its parent.
@@ -26,16 +26,6 @@ pub(crate) fn smallest_disk(disk: &dyn Disk, config: &NodeConfig) -> Option<u64>
         dir.ancestors().find_map(|path| disk.total_bytes(path).ok()).filter(|bytes| *bytes > 0)
     };
     config.log_dirs.iter().chain(&config.journal.dir).filter_map(size).min()
-}
-
-/// A random secret of 256 bits, as text.
-fn new_secret() -> String {
-    let mut secret = [0; 32];
-    if aws_lc_rs::rand::fill(&mut secret).is_err() {
-        // Too short to be accepted as a secret.
-        return "$(openssl rand -hex 32)".to_owned();
-    }
-    secret.iter().map(|byte| format!("{byte:02x}")).collect()
 }
 
 /// Raises the limit of open files of this process to its maximum. Returns the new limit.
@@ -61,8 +51,6 @@ mod tests {
     fn memory_and_open_file_limit_are_detected() {
         let machine = detect(&RealDisk);
         assert!(machine.memory_bytes > 16 << 20);
-        assert_eq!(machine.new_secret.len(), 64);
-        assert_ne!(machine.new_secret, detect(&RealDisk).new_secret);
         assert!(raise_open_files() > 16);
     }
 }

@@ -262,7 +262,7 @@ fn clients_cannot_bypass_their_login_through_the_controller_listener() {
         cluster.stop().await;
         let on_loopback = settings.map(|setting| setting.replace("0.0.0.0", "127.0.0.1"));
         let cluster = Cluster::start(1, &on_loopback.each_ref().map(String::as_str)).await;
-        assert!(cluster.node(1).call_on("CONTROLLER", 2, &quorum).await.is_some());
+        assert!(cluster.node(1).call_on("CONTROLLER", 2, &quorum).await.is_none());
         cluster.stop().await;
     });
 }

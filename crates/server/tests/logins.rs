@@ -129,11 +129,17 @@ fn the_trust_store_of_the_login_module_applies_to_the_identity_provider() {
             "listener.name.sasl_plaintext.oauthbearer.sasl.jaas.config=org.apache.kafka.common.security.oauthbearer.\
              OAuthBearerLoginModule required ssl.truststore.location=\"{stores}/{store}\" ssl.truststore.password=secret;"
         );
-        let url = format!("sasl.oauthbearer.jwks.endpoint.url=https://{address}/api/v1/keys");
-        cluster.start_node(1, &[&listeners, "sasl.enabled.mechanisms=OAUTHBEARER", &module, &url]);
+        let url =
+            format!("sasl.oauthbearer.jwks.endpoint.url=https://ann:hunter2@{address}/api/v1/keys");
+        let issuer = "sasl.oauthbearer.expected.issuer=https://id.example";
+        cluster.start_node(
+            1,
+            &[&listeners, "sasl.enabled.mechanisms=OAUTHBEARER", &module, &url, issuer],
+        );
         cluster.wait_for_log(1, "cannot read the keys of the identity provider");
         let log = std::fs::read_to_string(cluster.directory.0.join("1.log")).unwrap();
         let line = log.lines().find(|line| line.contains("cannot read the keys")).unwrap();
         assert!(line.contains(expected), "{store}: {line}");
+        assert!(!log.contains("hunter2"), "{log}");
     }
 }

@@ -40,6 +40,7 @@ impl Company {
             "sasl.enabled.mechanisms=OAUTHBEARER",
             &format!("sasl.oauthbearer.jwks.endpoint.url=file:{}", keys.display()),
             "sasl.oauthbearer.groups.claim.name=realm_access.roles",
+            "sasl.oauthbearer.allow.unverified.issuer=true",
         ];
         let mut node = Node::start_with(&directory.0.join("data"), &[&SETTINGS[..], &own].concat());
         node.address = address;

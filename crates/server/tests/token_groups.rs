@@ -42,6 +42,7 @@ impl Company {
             "sasl.enabled.mechanisms=SCRAM-SHA-256,OAUTHBEARER",
             "bootstrap.scram.credentials=SCRAM-SHA-256=[name=admin,password=secret]",
             "sasl.oauthbearer.groups.claim.name=realm_access.roles",
+            "sasl.oauthbearer.allow.unverified.issuer=true",
             "admin.metrics.login.enable=true",
             "super.users=User:admin",
             SETTINGS[0],

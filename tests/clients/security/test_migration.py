@@ -1,9 +1,8 @@
-"""Secure configurations of Apache Kafka serve clients. A cluster adds only the line `cluster.secret` that the error prints.
+"""Secure configurations of Apache Kafka serve clients. A cluster adds only the key `cluster.secret`, which the error names.
 
 The environment variables are those that the SSL and SASL files in Kafka's `docker/examples` set, with other ports, hosts and paths.
 """
 
-import re
 from contextlib import closing
 
 import pytest
@@ -25,7 +24,7 @@ CERTIFICATE = {"ssl.certificate.location": STORES / "alice.pem", "ssl.key.locati
 
 
 class MigratedNode(Node):
-    """Its listeners bind all interfaces, as in a container: on loopback, nodes need no secret."""
+    """Its listeners bind all interfaces, as in a container."""
 
     options = ()
 
@@ -100,10 +99,9 @@ def add_suggested_secret(cluster):
     broker = cluster.brokers[-1]
     broker.launch()
     assert broker.await_exit(TIMEOUT_S) != 0
-    line = re.search(r"cluster\.secret=\S{32,}", broker.log())
-    assert line, broker.log()
+    assert "give all nodes the same cluster.secret" in broker.log(), broker.log()
     for node in cluster.nodes:
-        node.options = [*node.options, "--override", line[0]]
+        node.options = [*node.options, "--override", "cluster.secret=" + "5e" * 32]
 
 
 def produce_and_consume(client, replicas):

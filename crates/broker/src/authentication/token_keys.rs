@@ -147,7 +147,7 @@ impl ProviderKeys {
                 Ok(())
             }
             Err(error) => {
-                let url = &self.provider.keys_url;
+                let url = self.provider.shown_url();
                 tracing::warn!(url, error, "cannot read the keys of the identity provider");
                 self.known.write().are_current = false;
                 self.use_saved_keys().await;

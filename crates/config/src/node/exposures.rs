@@ -1,8 +1,8 @@
 //! Exposures: settings that are allowed, as in Kafka, but give other hosts more access than operators may expect.
 
 use super::{
-    AdminListener, AdminUsers, Authorizer, HttpAddress, HttpProxy, Listener, NodeAuthentication,
-    OidcClient, RegistryListener,
+    AdminListener, AdminUsers, Authorizer, HttpAddress, HttpProxy, IdentityProvider, Listener,
+    NodeAuthentication, OidcClient, RegistryListener,
     listener_security::{is_authenticated, is_loopback, requires_certificates},
 };
 use chronik_security::{Principal, sasl::Mechanism};
@@ -58,8 +58,8 @@ pub(super) fn find(
             );
         }
         let provider = listener.sasl.as_ref().and_then(|sasl| sasl.identity_provider.as_ref());
-        let url = provider.map_or("", |provider| provider.keys_url.as_str());
-        if is_unencrypted(url) {
+        let url = provider.map(IdentityProvider::shown_url).unwrap_or_default();
+        if is_unencrypted(&url) {
             add(
                 "open_token_keys",
                 format!(

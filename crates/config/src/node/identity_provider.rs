@@ -32,6 +32,16 @@ pub struct IdentityProvider {
 }
 
 impl IdentityProvider {
+    /// The URL of the keys for logs and messages: without its login and its query, which can be credentials.
+    #[must_use]
+    pub fn shown_url(&self) -> String {
+        let Some((scheme, rest)) = self.keys_url.split_once("://") else { return String::new() };
+        // A password can have unescaped slashes and question marks, so the last @ ends it.
+        let address = rest.rsplit_once('@').map_or(rest, |(_, address)| address);
+        let address = address.split_once('?').map_or(address, |(address, _)| address);
+        format!("{scheme}://{address}")
+    }
+
     /// The certificates that the trust store has now, in DER; none without a store. Blocks.
     ///
     /// # Errors
@@ -123,30 +133,35 @@ fn keys_url(values: &mut ListenerValues<'_, '_>, name: &str) -> Option<String> {
 fn rules(values: &mut ListenerValues<'_, '_>, name: &str, clock_skew: Duration) -> TokenRules {
     const ISSUER: &str = "sasl.oauthbearer.expected.issuer";
     const AUDIENCE: &str = "sasl.oauthbearer.expected.audience";
+    const ANY_ISSUER: &str = "sasl.oauthbearer.allow.unverified.issuer";
+    const ANY_AUDIENCE: &str = "sasl.oauthbearer.allow.unverified.audience";
     let issuer = values.set_text(ISSUER);
     let audiences = values.set_list(AUDIENCE);
 
-    // Kafka does not start without the key or the waiver. Configurations that name neither keep working.
-    let mut check_waiver = |key: &'static str, waiver: &'static str, effect: &str| {
-        let setting = values.set_text(waiver).map(|text| text.eq_ignore_ascii_case("true"));
-        match setting {
-            Some(false) => {
-                values.reject(waiver, format!("listener {name} then needs {key}; set it"))
-            }
-            None => values.notice(format!("listener {name} {effect}; set {key}, or {waiver}=true")),
-            Some(true) => {}
-        }
-        setting == Some(true)
+    let is_waived = |waiver: &'static str| {
+        values.set_text(waiver).is_some_and(|text| text.eq_ignore_ascii_case("true"))
     };
+    let is_any_issuer = is_waived(ANY_ISSUER);
+    let is_any_audience = audiences.is_empty() && is_waived(ANY_AUDIENCE);
 
-    if issuer.is_none() {
-        let effect = "accepts tokens of any issuer that has one of the keys";
-        check_waiver(ISSUER, "sasl.oauthbearer.allow.unverified.issuer", effect);
+    // The tenants of a provider can share its keys.
+    if issuer.is_none() && !is_any_issuer {
+        let reason = format!(
+            "listener {name} would accept the tokens of each issuer that has one of the keys, such as another \
+             tenant; set it to the claim iss of your tokens, or set {ANY_ISSUER}=true"
+        );
+        values.reject(ISSUER, reason);
     }
 
-    let effect = "rejects all tokens that name an audience";
-    let is_any_audience = audiences.is_empty()
-        && check_waiver(AUDIENCE, "sasl.oauthbearer.allow.unverified.audience", effect);
+    // Without both keys, Kafka does not start. This node accepts no token that is meant for another service.
+    if audiences.is_empty() && !is_any_audience {
+        match values.set_text(ANY_AUDIENCE) {
+            Some(_) => values.reject(ANY_AUDIENCE, format!("listener {name} then needs {AUDIENCE}; set it")),
+            None => values.notice(format!(
+                "listener {name} rejects all tokens that name an audience; set {AUDIENCE}, or {ANY_AUDIENCE}=true"
+            )),
+        }
+    }
 
     TokenRules {
         issuer,

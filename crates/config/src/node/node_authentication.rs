@@ -15,6 +15,9 @@ const SECRET: &str = "cluster.secret";
 const OPTIONAL: &str = "cluster.secret.optional";
 /// A shorter secret could be guessed by a host that has received a proof.
 const SECRET_LENGTH_MIN: usize = 32;
+/// It has no generated secret, because errors go to the log.
+const REMEDY: &str = "give all nodes the same cluster.secret, for example from `openssl rand -hex 32` \
+                      (docs/security.md#authentication-between-nodes)";
 
 /// How the nodes of a cluster authenticate each other.
 #[derive(Clone)]
@@ -34,13 +37,12 @@ pub enum NodeAuthentication {
     Certificates(Arc<BTreeSet<String>>),
 }
 
-/// Determines how nodes authenticate each other. Clients must not be able to bypass their authentication through a
-/// listener for other nodes. A node that is its only voter can reject all other nodes instead.
+/// Determines how nodes authenticate each other. A listener for other nodes must bypass neither the authentication nor
+/// the encryption of clients. A node that is its only voter can reject all other nodes instead.
 pub(super) fn resolve(
     values: &mut Values<'_>,
     listeners: &[Listener],
     only_voter: bool,
-    new_secret: &str,
 ) -> NodeAuthentication {
     let optional = values.flag(OPTIONAL);
     if let Some(secret) = values.secret(SECRET) {
@@ -48,7 +50,7 @@ pub(super) fn resolve(
         return NodeAuthentication::Secret { secrets, optional };
     }
     if optional {
-        values.reject(OPTIONAL, format!("it requires {SECRET}; {}", suggestion(new_secret)));
+        values.reject(OPTIONAL, format!("it requires {SECRET}; {REMEDY}"));
     }
     let internal = || listeners.iter().filter(|listener| listener.internal);
     let mutual_tls = internal().next().is_some() && internal().all(has_mutual_tls);
@@ -56,37 +58,9 @@ pub(super) fn resolve(
     if mutual_tls && !nodes.is_empty() {
         return NodeAuthentication::Certificates(Arc::new(nodes));
     }
-    let authenticated = listeners.iter().find(|listener| is_authenticated(listener));
-    let exposed = internal().find(|listener| !is_loopback(&listener.host));
-    let secured = internal().find(|listener| listener.security_protocol() != 0);
-    let reason = match (secured, authenticated, exposed) {
-        (Some(listener), _, _) if mutual_tls => format!(
-            "other nodes connect to listener {} with certificates, whose names must be super users; set \
-             {SUPER_USERS}=User:NAME;User:NAME with the names of all nodes, or {}",
-            listener.name,
-            suggestion(new_secret)
-        ),
-        (Some(listener), _, _) => format!(
-            "other nodes connect to listener {}, which uses TLS or SASL; {}",
-            listener.name,
-            suggestion(new_secret)
-        ),
-        (None, Some(authenticated), Some(exposed)) => format!(
-            "clients must authenticate on listener {}, but any host can connect to listener {}, which is \
-             for other nodes; {}",
-            authenticated.name,
-            exposed.name,
-            suggestion(new_secret)
-        ),
-        // Kafka would replicate through the inter-broker listener, which can be the one with TLS.
-        (None, None, Some(exposed)) if !only_voter && listeners.iter().any(|l| l.tls.is_some()) => {
-            values.notices.push(format!(
-                "records are replicated through listener {} without encryption; {SECRET} encrypts them",
-                exposed.name
-            ));
-            return NodeAuthentication::None;
-        }
-        _ => return NodeAuthentication::None,
+
+    let Some(reason) = reason_for_authentication(listeners, mutual_tls) else {
+        return NodeAuthentication::None;
     };
     if !only_voter {
         values.reject(if mutual_tls { SUPER_USERS } else { SECRET }, reason);
@@ -94,8 +68,40 @@ pub(super) fn resolve(
     NodeAuthentication::Rejected
 }
 
-fn suggestion(new_secret: &str) -> String {
-    format!("add this line to the configuration of all nodes: {SECRET}={new_secret}")
+/// The reason why other nodes need credentials, with the remedy; `None` for an open cluster.
+fn reason_for_authentication(listeners: &[Listener], mutual_tls: bool) -> Option<String> {
+    let internal = || listeners.iter().filter(|listener| listener.internal);
+
+    if let Some(secured) = internal().find(|listener| listener.security_protocol() != 0) {
+        let name = &secured.name;
+        return Some(match mutual_tls {
+            true => format!(
+                "other nodes connect to listener {name} with certificates, whose names must be super users; set \
+                 {SUPER_USERS}=User:NAME;User:NAME with the names of all nodes, or {REMEDY}"
+            ),
+            false => {
+                format!("other nodes connect to listener {name}, which uses TLS or SASL; {REMEDY}")
+            }
+        });
+    }
+
+    // A loopback address is no protection, because each account of the machine can connect to it.
+    if let Some(authenticated) = listeners.iter().find(|listener| is_authenticated(listener)) {
+        return Some(format!(
+            "clients must authenticate on listener {}, but anyone who reaches listener {} could join as a node; \
+             {REMEDY}",
+            authenticated.name,
+            internal().next()?.name
+        ));
+    }
+
+    // Kafka would replicate through the inter-broker listener, which can be the one with TLS.
+    let encrypted = listeners.iter().find(|listener| listener.tls.is_some())?;
+    let exposed = internal().find(|listener| !is_loopback(&listener.host))?;
+    Some(format!(
+        "listener {} uses TLS, but records would be replicated through listener {} without encryption; {REMEDY}",
+        encrypted.name, exposed.name
+    ))
 }
 
 fn secrets(values: &mut Values<'_>, text: &Secret) -> Vec<Secret> {
@@ -119,16 +125,13 @@ fn has_mutual_tls(listener: &Listener) -> bool {
 }
 
 /// Marks the listeners on which clients could bypass the authentication of another listener: controller listeners
-/// without authentication, if other hosts can reach them. A node that is only a controller does not know the
-/// listeners of the brokers; with a secret, it assumes that they are authenticated.
+/// without authentication. A node that is only a controller does not know the listeners of the brokers;
+/// with a secret, it assumes that they are authenticated.
 pub(super) fn restrict_listeners(values: &Values<'_>, listeners: &mut [Listener]) {
     let only_controller = listeners.iter().all(|listener| listener.controller);
     let authenticated = listeners.iter().any(is_authenticated)
         || (only_controller && values.secret(SECRET).is_some());
     for listener in listeners {
-        listener.nodes_only = authenticated
-            && listener.controller
-            && !is_authenticated(listener)
-            && !is_loopback(&listener.host);
+        listener.nodes_only = authenticated && listener.controller && !is_authenticated(listener);
     }
 }

@@ -18,6 +18,8 @@ use crate::{
 pub const NODES: [usize; 3] = [1, 2, 3];
 pub const PASSWORD: &str = "correct-horse";
 
+const NODE_SECRET: &str = "cluster.secret=0123456789abcdef0123456789abcdef";
+
 /// A cluster with the SCRAM user ann and the PLAIN user ben. Commands use a listener without logins.
 pub struct Consoles {
     pub cluster: Cluster,
@@ -42,6 +44,7 @@ impl Origin {
 impl Consoles {
     pub fn start(name: &str, mut settings: Vec<String>) -> Self {
         settings.splice(..0, SETTINGS.map(str::to_owned));
+        settings.push(NODE_SECRET.to_owned());
         settings.push(format!(
             "listener.name.sasl_plaintext.plain.sasl.jaas.config=org.apache.kafka.common.security.\
              plain.PlainLoginModule required user_ben=\"{PASSWORD}\";"

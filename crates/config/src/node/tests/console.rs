@@ -3,7 +3,8 @@
 use super::*;
 
 const LISTENER: &str = "listeners=SASL_PLAINTEXT://127.0.0.1:9092\n\
-    sasl.enabled.mechanisms=OAUTHBEARER\nsasl.oauthbearer.jwks.endpoint.url=https://id.example/keys\n";
+    sasl.enabled.mechanisms=OAUTHBEARER\nsasl.oauthbearer.jwks.endpoint.url=https://id.example/keys\n\
+    sasl.oauthbearer.expected.issuer=https://id.example\n";
 
 #[test]
 fn the_console_is_a_client_of_the_identity_provider() {

@@ -147,11 +147,19 @@ fn keys_that_would_protect_records_are_not_ignored() {
 }
 
 #[test]
-fn a_tls_listener_of_bitnami_without_client_certificates_causes_a_notice() {
+fn a_tls_listener_of_bitnami_states_whether_clients_need_certificates() {
     let file = "listeners=SSL://:9092\nssl.keystore.location=/k.pem";
-    assert!(notices(file, "KAFKA_CFG_NODE_ID=1").concat().contains("need no certificate"));
-    for variables in ["KAFKA_NODE_ID=1", "KAFKA_CFG_SSL_CLIENT_AUTH=none"] {
-        assert!(!notices(file, variables).concat().contains("need no certificate"));
+    for variables in ["", "KAFKA_CFG_LISTENER_NAME_OTHER_SSL_CLIENT_AUTH=none"] {
+        let error = error(file, &format!("KAFKA_CFG_NODE_ID=1 {variables}"));
+        assert!(error.contains("to required or none"), "{variables}: {error}");
+    }
+
+    for variables in [
+        "KAFKA_NODE_ID=1",
+        "KAFKA_CFG_SSL_CLIENT_AUTH=none",
+        "KAFKA_CFG_LISTENER_NAME_SSL_SSL_CLIENT_AUTH=none",
+    ] {
+        assert_eq!(parse(&with_variables(file, variables)).err(), None, "{variables}");
     }
 }
 

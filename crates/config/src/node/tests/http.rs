@@ -43,3 +43,35 @@ fn a_connect_cluster_has_urls_without_a_login() {
         assert!(errors.contains(cause) && !errors.contains("hunter2"), "{errors}");
     }
 }
+
+#[test]
+fn a_domain_name_is_allowed_only_if_the_configuration_has_it() {
+    let config = from_file(
+        "listeners=PLAINTEXT://:9092\nadvertised.listeners=PLAINTEXT://kafka-1.example:9092\n\
+         http.allowed.hosts=Console.example, *.shop.example",
+    );
+    for host in [
+        "localhost",
+        "kafka",
+        "10.0.0.1",
+        "::ffff:10.0.0.1",
+        "KAFKA-1.example",
+        "console.example",
+        "a.b.shop.example",
+    ] {
+        assert!(config.allowed_hosts.contains(host), "{host}");
+    }
+    for host in [
+        "evil.example",
+        "localhost.evil.example",
+        "10.0.0.1.evil.example",
+        "shop.example",
+        "myshop.example",
+    ] {
+        assert!(!config.allowed_hosts.contains(host), "{host}");
+    }
+
+    for name in ["*", "*.", "https://a.example", "a.example:9644"] {
+        assert!(errors_of(&format!("http.allowed.hosts={name}")).contains("no port"), "{name}");
+    }
+}

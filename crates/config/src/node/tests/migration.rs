@@ -8,13 +8,12 @@ use super::*;
 
 const THREE: &str = "1@a:9093,2@b:9093,3@c:9093";
 
-/// Checks that the only error ends with the line that corrects it.
+/// Checks that the only error names the key that corrects it.
 fn needs_only_a_secret(mut sources: Sources) {
-    sources.machine.new_secret = "f".repeat(64);
-    let line = format!("cluster.secret={}", sources.machine.new_secret);
     let errors = parse(&sources).err().unwrap();
-    assert!(matches!(&errors[..], [error] if error.to_string().ends_with(&line)), "{errors:?}");
-    sources.overrides.push(line);
+    let remedy = "give all nodes the same cluster.secret";
+    assert!(matches!(&errors[..], [error] if error.to_string().contains(remedy)), "{errors:?}");
+    sources.overrides.push(format!("cluster.secret={}", "f".repeat(64)));
     assert_eq!(parse(&sources).err(), None);
 }
 

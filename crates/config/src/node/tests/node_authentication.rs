@@ -25,22 +25,19 @@ fn authentication(host: &str, protocol: &str, lines: &[&str]) -> NodeAuthenticat
 #[test]
 fn other_nodes_cannot_bypass_the_authentication_of_clients() {
     assert!(matches!(authentication("10.0.0.1", "PLAINTEXT", &[ONE]), Rejected));
-    assert!(matches!(authentication("127.0.0.1", "PLAINTEXT", &[ONE]), Open));
-    assert!(matches!(authentication("127.0.0.1", "PLAINTEXT", &[THREE]), Open));
+    assert!(matches!(authentication("127.0.0.1", "PLAINTEXT", &[ONE]), Rejected));
     assert!(matches!(authentication("127.0.0.1", "SASL_SSL", &[ONE, SASL]), Rejected));
     for (host, protocol, reason) in [
-        ("", "PLAINTEXT", "any host can connect to listener CONTROLLER"),
+        ("", "PLAINTEXT", "anyone who reaches listener CONTROLLER"),
+        ("127.0.0.1", "PLAINTEXT", "anyone who reaches listener CONTROLLER"),
         ("10.0.0.1", "SASL_SSL", "listener CONTROLLER, which uses TLS or SASL"),
         ("127.0.0.1", "SASL_PLAINTEXT", "listener CONTROLLER, which uses TLS or SASL"),
     ] {
-        let mut sources = sources(&file(host, protocol, &[THREE, SASL]), &[], &[]);
-        sources.machine.new_secret = "f".repeat(64);
-        let errors = parse(&sources).err().unwrap();
-        let [error] = &errors[..] else { panic!("{errors:?}") };
-        let (error, line) = (error.to_string(), format!("cluster.secret={}", "f".repeat(64)));
-        assert!(error.contains(reason) && error.ends_with(&line), "{error}");
-        assert!(errors_of(&file(host, protocol, &[THREE, SASL])).contains(reason));
-        let with_line = file(host, protocol, &[THREE, SASL, &line]);
+        let errors = errors_of(&file(host, protocol, &[THREE, SASL]));
+        assert!(errors.contains(reason) && errors.contains("the same cluster.secret"), "{errors}");
+        assert_eq!(errors.lines().count(), 1, "{errors}");
+
+        let with_line = file(host, protocol, &[THREE, SASL, SECRET]);
         assert!(matches!(
             from_file(&with_line).node_authentication,
             NodeAuthentication::Secret { .. }
@@ -109,7 +106,7 @@ fn clients_cannot_use_an_open_controller_listener_to_bypass_their_authentication
     };
     assert!(nodes_only("", "PLAINTEXT", &[THREE, SECRET]));
     assert!(nodes_only("10.0.0.1", "PLAINTEXT", &[ONE]));
-    assert!(!nodes_only("127.0.0.1", "PLAINTEXT", &[THREE, SECRET]));
+    assert!(nodes_only("127.0.0.1", "PLAINTEXT", &[THREE, SECRET]));
     assert!(!nodes_only("", "SASL_SSL", &[THREE, SECRET, SASL]));
     assert!(!nodes_only("", "PLAINTEXT", &[THREE, SECRET, "ssl.client.auth=none"]));
 }
@@ -123,10 +120,17 @@ fn a_controller_with_a_secret_rejects_anonymous_clients() {
 }
 
 #[test]
-fn replication_without_encryption_beside_a_tls_listener_is_reported() {
-    let is_reported = |lines: &[&str]| {
-        let file = file("10.0.0.1", "PLAINTEXT", lines).replace("auth=required", "auth=none");
-        from_file(&file).notices.iter().any(|notice| notice.contains("without encryption"))
-    };
-    assert!(is_reported(&[THREE]) && !is_reported(&[THREE, SECRET]) && !is_reported(&[ONE]));
+fn records_are_not_replicated_without_encryption_beside_a_tls_listener() {
+    let only_encrypted =
+        |host, lines: &[&str]| file(host, "PLAINTEXT", lines).replace("auth=required", "auth=none");
+    let authentication =
+        |host, lines: &[&str]| from_file(&only_encrypted(host, lines)).node_authentication;
+
+    assert!(errors_of(&only_encrypted("10.0.0.1", &[THREE])).contains("without encryption"));
+    assert!(matches!(
+        authentication("10.0.0.1", &[THREE, SECRET]),
+        NodeAuthentication::Secret { .. }
+    ));
+    assert!(matches!(authentication("10.0.0.1", &[ONE]), Rejected));
+    assert!(matches!(authentication("127.0.0.1", &[THREE]), Open));
 }

@@ -102,7 +102,8 @@ fn super_users_have_a_type() {
 }
 
 const TOKENS: &str = "listeners=SASL_PLAINTEXT://localhost:9092\nsasl.enabled.mechanisms=OAUTHBEARER\n\
-                      sasl.oauthbearer.jwks.endpoint.url=https://id.example/keys\n";
+                      sasl.oauthbearer.jwks.endpoint.url=https://id.example/keys\n\
+                      sasl.oauthbearer.expected.issuer=https://id.example\n";
 const OF_TOKENS: &str = "listener.name.sasl_plaintext.oauthbearer.";
 
 #[test]
@@ -128,7 +129,37 @@ fn keys_of_tokens_have_the_effect_that_they_have_in_kafka() {
     assert_eq!(found.rules.audiences, Some(["kafka".to_owned()].into()));
     let (found, notices) = provider("");
     assert_eq!(found.rules.audiences, Some([].into()));
-    assert!(notices.contains("any issuer") && notices.contains("name an audience"), "{notices}");
+    assert!(notices.contains("name an audience"), "{notices}");
+}
+
+#[test]
+fn tokens_of_any_issuer_need_the_consent_of_the_operator() {
+    let file = format!("{TOKENS}sasl.oauthbearer.expected.issuer=\n");
+    let waiver = "sasl.oauthbearer.allow.unverified.issuer";
+    for setting in [String::new(), format!("{waiver}=false")] {
+        assert!(errors_of(&format!("{file}{setting}")).contains("such as another tenant"));
+    }
+
+    let config = from_file(&format!("{file}{waiver}=true"));
+    assert_eq!(sasl_of(&config).identity_provider.as_ref().unwrap().rules.issuer, None);
+}
+
+#[test]
+fn the_url_of_the_keys_is_shown_without_credentials() {
+    for url in [
+        "ann:hunter2@id.example/keys",
+        "ann:a/?hunter2@id.example/keys",
+        "id.example/keys?key=hunter2",
+    ] {
+        let config = from_file(&format!(
+            "{TOKENS}listeners=SASL_PLAINTEXT://10.0.0.1:9092\nsasl.oauthbearer.jwks.endpoint.url=http://{url}"
+        ));
+        let provider = sasl_of(&config).identity_provider.as_ref().unwrap();
+        assert_eq!(provider.shown_url(), "http://id.example/keys");
+
+        let exposure = config.exposures.iter().find(|found| found.kind == "open_token_keys");
+        assert!(!exposure.unwrap().text.contains("hunter2"));
+    }
 }
 
 #[test]
@@ -146,8 +177,8 @@ fn checks_that_would_vanish_prevent_the_start() {
         ("", "sasl.oauthbearer.jwt.retriever.class=x.R", "x.R cannot be loaded"),
         (
             "",
-            "sasl.oauthbearer.allow.unverified.issuer=false",
-            "needs sasl.oauthbearer.expected.issuer",
+            "sasl.oauthbearer.allow.unverified.audience=false",
+            "needs sasl.oauthbearer.expected.audience",
         ),
         ("", "sasl.oauthbearer.clock.skew.seconds=-1", "must not be negative"),
         (
