@@ -5,6 +5,7 @@ pub(crate) mod initial_topics;
 mod node;
 mod plan;
 mod ports;
+mod secret;
 mod topics;
 mod traffic;
 

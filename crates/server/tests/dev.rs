@@ -174,8 +174,15 @@ fn a_kept_cluster_starts_again_with_the_fallbacks_for_macos() {
     };
     let dev = start();
     dev.run("produce t hello");
+    let settings = dev.run("config show broker/1");
+    let line = settings.lines().find(|line| line.starts_with("cluster.secret "));
+    assert!(line.is_some_and(|line| line.ends_with("server.properties")), "{line:?}");
     dev.end();
+    let secret = || std::fs::read(folder.0.join("cluster-secret")).unwrap();
+    let first_secret = secret();
+
     let dev = start();
+    assert_eq!(secret(), first_secret);
     assert_eq!(dev.run("consume t --all -f %s"), "hello");
     let log = std::fs::read_to_string(dev.nodes[0]["log"].as_str().unwrap()).unwrap();
     assert!(log.contains("direct I/O is used only on Linux"), "{log}");

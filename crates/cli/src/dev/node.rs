@@ -5,7 +5,7 @@ use std::{
     process::Stdio,
 };
 
-use chronik_env::{Env, OpenMode};
+use chronik_env::{Env, OpenMode, env_var};
 use tokio::{
     io::{AsyncBufReadExt, BufReader},
     process::{Child, ChildStderr},
@@ -15,6 +15,7 @@ use super::{
     cleanup::Cleanup,
     initial_topics,
     plan::{Plan, own_variables},
+    secret,
 };
 use crate::{
     exit::Exit,
@@ -85,6 +86,9 @@ fn spawn(cleanup: &Cleanup, plan: &Plan) -> io::Result<Child> {
     }
     for variable in own_variables() {
         command.env_remove(variable);
+    }
+    if env_var(secret::VARIABLE).is_none() {
+        command.env(secret::VARIABLE, plan.secret.expose());
     }
     if let Some(path) = &plan.initial_topics {
         command.env(initial_topics::VARIABLE, path);

@@ -6,9 +6,9 @@ use std::{
 };
 
 use chronik_env::Env;
-use chronik_types::HostPort;
+use chronik_types::{HostPort, Secret};
 
-use super::{DevArgs, ports::Ports};
+use super::{DevArgs, ports::Ports, secret};
 use crate::{
     failure::{Failure, Result},
     settings::parse_assignment,
@@ -53,7 +53,7 @@ const OWN_KEYS: [(&str, &[&str]); 3] = [
 ];
 
 /// The configuration of a node.
-#[derive(Clone, Debug)]
+#[derive(Clone)]
 pub(super) struct Plan {
     pub id: u16,
     client_port: u16,
@@ -66,6 +66,8 @@ pub(super) struct Plan {
     pub directory: PathBuf,
     /// `controller.quorum.voters`.
     voters: String,
+    /// `cluster.secret`, unless the user sets it.
+    pub secret: Secret,
     /// The number of nodes in the cluster.
     nodes: u16,
     /// The keys and values of the user.
@@ -104,6 +106,11 @@ pub(super) fn plan(
 ) -> Result<Vec<Plan>> {
     let failed = |error| Failure::other(format!("no port is available: {error}"));
     let controller_ports = controller_ports(env, args, ports)?;
+    let secret = secret::read_or_create(env, directory).map_err(|error| {
+        Failure::other(format!("{}: {error}", directory.display()))
+            .help("`--keep DIR` or the variable TMPDIR selects the directory.")
+    })?;
+
     let mut plans = Vec::new();
     for (id, controller_port) in (1..).zip(controller_ports) {
         let client_port = match args.port {
@@ -130,6 +137,7 @@ pub(super) fn plan(
             controller_port,
             directory: directory.join(format!("node{id}")),
             voters: String::new(),
+            secret: secret.clone(),
             nodes: args.nodes,
             overrides: args.overrides.clone(),
             initial_topics: None,
