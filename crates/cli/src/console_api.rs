@@ -1,5 +1,6 @@
 //! Requests to the console of a node, for measurements that Kafka's protocol does not contain.
 
+use chronik_client::ClientTls;
 use chronik_env::http::{ConsoleSession, Document};
 use serde::{Deserialize, de::DeserializeOwned};
 use serde_json::json;
@@ -34,7 +35,10 @@ pub(crate) async fn get<T: DeserializeOwned>(
         login.password = token.map_err(|reason| Failure::new(Exit::NotAuthorized, reason))?;
     }
 
-    let mut session = ConsoleSession::new(url);
+    let invalid = |reason: String| Failure::new(Exit::Configuration, format!("{url}: {reason}"));
+    let tls = security.tls.as_ref().map(ClientTls::config_for_web).transpose();
+    let tls = tls.map_err(|error| invalid(error.to_string()))?;
+    let mut session = ConsoleSession::new(url, tls).map_err(invalid)?;
     let path: Vec<String> = path.iter().map(|part| (*part).to_owned()).collect();
     let document = chronik_env::blocking(move || {
         let Some(login) = login else { return session.get(&path) };

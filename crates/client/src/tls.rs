@@ -99,6 +99,26 @@ impl ClientTls {
         Arc::clone(&self.config)
     }
 
+    /// The settings for a web server of the cluster. It can be behind a proxy that has a certificate of a public
+    /// authority, so those of the operating system are trusted too, if the name of the host is checked.
+    ///
+    /// # Errors
+    /// See [`InvalidTls`].
+    pub fn config_for_web(&self) -> Result<Arc<ClientConfig>, InvalidTls> {
+        let Stores { trusted: Some(own), any_host_name: false, .. } = &*self.stores else {
+            return Ok(self.config());
+        };
+
+        let mut trusted = rustls_native_certs::load_native_certs().certs;
+        trusted.extend(own.iter().cloned().map(CertificateDer::from));
+        let expected = Expected::Server { any_host_name: false };
+        let verifier = Verifier(Arc::new(Trust::new(trusted)?), expected);
+
+        let mut config = ClientConfig::clone(&self.config);
+        config.dangerous().set_certificate_verifier(Arc::new(verifier));
+        Ok(Arc::new(config))
+    }
+
     pub(crate) async fn connect(
         &self,
         host: &str,

@@ -33,7 +33,7 @@ const REASON_CHARS_MAX: usize = 300;
 /// # Errors
 /// The server does not respond in time, or not with a document of at most 1 MiB.
 pub fn get(url: &str) -> Result<Vec<u8>, String> {
-    Client::new().get(url, None)?.into_success()
+    Client::new().get(url)?.into_success()
 }
 
 /// Like [`get`], but trusts only these certificates, in DER.
@@ -41,7 +41,7 @@ pub fn get(url: &str) -> Result<Vec<u8>, String> {
 /// # Errors
 /// As [`get`].
 pub fn get_trusting(url: &str, roots: &[impl AsRef<[u8]>]) -> Result<Vec<u8>, String> {
-    Client::trusting(roots).get(url, None)?.into_success()
+    Client::trusting(roots).get(url)?.into_success()
 }
 
 /// Sends an encoded form, with an `Authorization` header if there is one. Returns the response.
@@ -79,7 +79,7 @@ impl ProviderClient {
     /// # Errors
     /// As [`get`].
     pub fn get(&self, url: &str) -> Result<Vec<u8>, String> {
-        self.0.get(url, None)?.into_success()
+        self.0.get(url)?.into_success()
     }
 
     /// Like [`post_form`], but also returns a refusal, whose body has a meaning in OAuth.
@@ -116,17 +116,19 @@ impl Document {
 
 /// A session of the web console.
 pub struct ConsoleSession {
-    client: Client,
-    api: String,
+    api: Service,
     cookie: String,
 }
 
 impl ConsoleSession {
-    /// A session without a login at the console with this URL.
-    #[must_use]
-    pub fn new(url: &str) -> Self {
-        let api = format!("{}/api/v1", url.trim_end_matches('/'));
-        Self { client: Client::new(), api, cookie: String::new() }
+    /// A session without a login at the console with this URL. Without `tls`, the certificates of the operating system
+    /// are trusted.
+    ///
+    /// # Errors
+    /// See [`Service::new`].
+    pub fn new(url: &str, tls: Option<Arc<rustls::ClientConfig>>) -> Result<Self, String> {
+        let api = Service::new(&format!("{}/api/v1", url.trim_end_matches('/')), tls, TIMEOUT)?;
+        Ok(Self { api, cookie: String::new() })
     }
 
     /// The response for the path with these parts.
@@ -134,12 +136,12 @@ impl ConsoleSession {
     /// # Errors
     /// The console does not respond in time, or not with a document of at most 1 MiB.
     pub fn get(&self, path: &[String]) -> Result<Document, String> {
-        let mut url = self.api.clone();
+        let mut target = String::new();
         for part in path {
-            url.push('/');
-            encode(part, &mut url);
+            target.push('/');
+            encode(part, &mut target);
         }
-        self.client.get(&url, Some(&self.cookie))
+        read_document(self.api.send("GET", &target, &[("Cookie", &self.cookie)], None)?)
     }
 
     /// Sends JSON to `login` or `logout`, and keeps the cookie of the response.
@@ -149,7 +151,7 @@ impl ConsoleSession {
     pub fn post(&mut self, path: &str, json: &str) -> Result<Document, String> {
         let headers =
             [("Content-Type", "application/json"), ("X-Chronik", "1"), ("Cookie", &self.cookie)];
-        let response = self.client.post(&format!("{}/{path}", self.api), &headers, json)?;
+        let response = self.api.send("POST", &format!("/{path}"), &headers, Some(json))?;
         let cookie = header(&response, "Set-Cookie");
         cookie
             .and_then(|cookie| cookie.split(';').next())
@@ -202,16 +204,15 @@ impl Client {
         Self { tls, variables: Box::new(env_var) }
     }
 
-    /// Handles redirects, because ureq would keep the proxy of the first URL. Only that URL receives the cookie.
-    fn get(&self, url: &str, mut cookie: Option<&str>) -> Result<Document, String> {
+    /// Handles redirects, because ureq would keep the proxy of the first URL.
+    fn get(&self, url: &str) -> Result<Document, String> {
         let clock = RealClock::new();
         let deadline = clock.monotonic().after(TIMEOUT);
         let mut url = url.to_owned();
         for _ in 0..=REDIRECTS_MAX {
             let uri: Uri = url.parse().map_err(|error| format!("invalid URL: {error}"))?;
-            let headers = cookie.take().map(|cookie| ("Cookie", cookie));
             let timeout = deadline.since(clock.monotonic());
-            let response = self.send(Request::get(&uri), headers.as_slice(), (), timeout)?;
+            let response = self.send(Request::get(&uri), &[], (), timeout)?;
             let Some(location) = redirect(&response) else { return read_document(response) };
             url = resolve(&uri, location);
         }

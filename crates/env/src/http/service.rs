@@ -8,8 +8,8 @@ use std::{
 
 use rustls::{ClientConfig, ClientConnection, StreamOwned, pki_types::ServerName};
 use ureq::{
-    Agent, Error,
-    http::{Request, Uri},
+    Agent, Body, Error,
+    http::{Request, Response, Uri},
     unversioned::{
         resolver::DefaultResolver,
         transport::{
@@ -43,8 +43,17 @@ impl Service {
         tls: Option<Arc<ClientConfig>>,
         timeout: Duration,
     ) -> Result<Self, String> {
+        Self::with_variables(url, tls, timeout, &env_var)
+    }
+
+    pub(super) fn with_variables(
+        url: &str,
+        tls: Option<Arc<ClientConfig>>,
+        timeout: Duration,
+        variables: &proxy::Variables,
+    ) -> Result<Self, String> {
         let uri: Uri = url.parse().map_err(|error| format!("invalid URL: {error}"))?;
-        let (proxy_variable, proxy) = proxy::select(&uri, &env_var)?.unzip();
+        let (proxy_variable, proxy) = proxy::select(&uri, variables)?.unzip();
         let can_need_tls = proxy.is_some() || uri.scheme_str() == Some("https");
         let config = Agent::config_builder()
             .proxy(proxy)
@@ -80,6 +89,23 @@ impl Service {
         headers: &[(&str, &str)],
         body: Option<&str>,
     ) -> Result<(u16, Vec<u8>), String> {
+        let response = self.send(method, target, headers, body)?;
+
+        let status = response.status().as_u16();
+        if let Some(location) = redirect(&response) {
+            return Err(format!("HTTP status {status}: the address is now {location}"));
+        }
+        let body = response.into_body().into_with_config().limit(BODY_BYTES_MAX);
+        Ok((status, body.read_to_vec().map_err(|error| self.describe(&error))?))
+    }
+
+    pub(super) fn send(
+        &self,
+        method: &str,
+        target: &str,
+        headers: &[(&str, &str)],
+        body: Option<&str>,
+    ) -> Result<Response<Body>, String> {
         let mut request = Request::builder().method(method).uri(format!("{}{target}", self.url));
         for (name, value) in headers {
             request = request.header(*name, *value);
@@ -89,15 +115,11 @@ impl Service {
             Some(body) => request.body(body).map(|request| self.agent.run(request)),
             None => request.body(()).map(|request| self.agent.run(request)),
         };
-        let failed = |error: Error| describe(&error, self.proxy_variable.as_deref());
-        let response = response.map_err(|error| error.to_string())?.map_err(failed)?;
+        response.map_err(|error| error.to_string())?.map_err(|error| self.describe(&error))
+    }
 
-        let status = response.status().as_u16();
-        if let Some(location) = redirect(&response) {
-            return Err(format!("HTTP status {status}: the address is now {location}"));
-        }
-        let body = response.into_body().into_with_config().limit(BODY_BYTES_MAX);
-        Ok((status, body.read_to_vec().map_err(failed)?))
+    fn describe(&self, error: &Error) -> String {
+        describe(error, self.proxy_variable.as_deref())
     }
 }
 

@@ -82,25 +82,25 @@ fn client(name: &'static str, value: &str) -> Client {
 fn requests_to_other_machines_pass_the_proxy() {
     let proxy = Mock::start();
     let http = client("http_proxy", &proxy.url.replace("://", "://ann:a%40b@"));
-    assert_eq!(http.get("http://id.test/keys", None).unwrap().body, b"ok");
+    assert_eq!(http.get("http://id.test/keys").unwrap().body, b"ok");
     let credentials = "proxy-authorization: Basic YW5uOmFAYg==";
     assert_eq!(proxy.received(), ["GET http://id.test/keys", credentials]);
     http.post("http://id.test:81/token", &[], "").unwrap();
     assert_eq!(proxy.received(), ["POST http://id.test:81/token", credentials]);
 
     // The mock has no TLS behind its tunnel.
-    assert!(client("https_proxy", &proxy.url).get("https://id.test/keys", None).is_err());
+    assert!(client("https_proxy", &proxy.url).get("https://id.test/keys").is_err());
     assert_eq!(proxy.received(), ["CONNECT id.test:443"]);
 
     let socks = client("ALL_PROXY", &proxy.url.replace("http", "socks5h"));
-    assert_eq!(socks.get("http://id.test/keys", None).unwrap().body, b"ok");
+    assert_eq!(socks.get("http://id.test/keys").unwrap().body, b"ok");
     assert_eq!(proxy.received(), ["SOCKS id.test", "GET /keys"]);
 }
 
 #[test]
 fn errors_name_the_variable_of_the_proxy() {
     // No process can listen on port 0.
-    let error = client("https_proxy", "127.0.0.1:0").get("https://id.test", None).err().unwrap();
+    let error = client("https_proxy", "127.0.0.1:0").get("https://id.test").err().unwrap();
     assert!(error.contains("https_proxy") && error.contains("no_proxy"), "{error}");
 }
 
@@ -110,7 +110,9 @@ fn a_login_on_this_machine_does_not_pass_the_proxy() {
     let console = Mock::start();
     for name in ["http_proxy", "https_proxy", "ALL_PROXY"] {
         let client = client(name, &proxy.url);
-        let mut session = ConsoleSession { client, ..ConsoleSession::new(&console.url) };
+        let url = format!("{}/api/v1", console.url);
+        let api = Service::with_variables(&url, None, TIMEOUT, &client.variables).unwrap();
+        let mut session = ConsoleSession { api, cookie: String::new() };
         session.post("login", "").unwrap();
         session.get(&["a/b".to_owned()]).unwrap();
         assert_eq!(console.received(), ["POST /api/v1/login", "GET /api/v1/a%2Fb"]);
@@ -125,12 +127,12 @@ fn the_proxy_is_selected_again_after_a_redirect() {
     let client = client("http_proxy", &proxy.url);
     let last = format!("{}/keys", local.url);
     let direct = &local.url;
-    client.get(&format!("{direct}/to/http://id.test/to/{last}"), Some("session=1")).unwrap();
+    client.get(&format!("{direct}/to/http://id.test/to/{last}")).unwrap();
     let first = format!("GET /to/http://id.test/to/{last}");
-    assert_eq!(local.received(), [&first, "cookie: session=1", "GET /keys"]);
+    assert_eq!(local.received(), [&first, "GET /keys"]);
     assert_eq!(proxy.received(), [format!("GET http://id.test/to/{last}")]);
 
-    let error = client.get(&format!("{direct}/loop"), None).err().unwrap();
+    let error = client.get(&format!("{direct}/loop")).err().unwrap();
     assert!(error.contains("redirects"), "{error}");
     let error =
         read_document(client.post(&format!("{direct}/to/{last}"), &[], "").unwrap()).err().unwrap();
