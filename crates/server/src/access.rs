@@ -5,7 +5,7 @@
 //! - A web page of another origin can neither change anything nor read more than health and metrics, also if its
 //!   name is resolved to this machine (DNS rebinding).
 
-use std::{net::IpAddr, sync::Arc};
+use std::sync::Arc;
 
 use axum::{
     Extension,
@@ -18,7 +18,7 @@ use axum::{
     middleware::Next,
     response::{IntoResponse, Response},
 };
-use chronik_config::AdminUsers;
+use chronik_config::{AdminUsers, AllowedHosts};
 use chronik_security::ClientAddress;
 
 use crate::listener::Peer;
@@ -26,9 +26,15 @@ use crate::listener::Peer;
 /// The paths that monitoring systems use, from any machine and with any name in `Host`.
 const FOR_MONITORING: [&str; 3] = ["/livez", "/readyz", "/metrics"];
 
+/// Who may use an admin listener, and under which names.
+pub(crate) struct AdminAccess {
+    pub users: AdminUsers,
+    pub hosts: AllowedHosts,
+}
+
 /// Rejects requests to the admin listener that are not allowed.
 pub(crate) async fn check(
-    State(users): State<AdminUsers>,
+    State(access): State<Arc<AdminAccess>>,
     Extension(peer): Extension<Arc<Peer>>,
     Extension(ClientAddress(client)): Extension<ClientAddress>,
     request: Request,
@@ -37,7 +43,7 @@ pub(crate) async fn check(
     // A proxy on another machine can have a client on its own loopback address.
     let is_local = peer.address.ip().to_canonical().is_loopback() && client.is_loopback();
     match reason_to_reject(
-        users,
+        &access,
         is_local,
         request.method(),
         request.uri().path(),
@@ -52,7 +58,7 @@ pub(crate) async fn check(
 }
 
 fn reason_to_reject(
-    users: AdminUsers,
+    access: &AdminAccess,
     is_local: bool,
     method: &Method,
     path: &str,
@@ -63,26 +69,30 @@ fn reason_to_reject(
     }
     // A proxy on this machine passes on the `Host` that a client of any machine has chosen.
     let is_local = is_local && !headers.contains_key("x-forwarded-prefix");
-    if !is_local && users == AdminUsers::Local {
+    if !is_local && access.users == AdminUsers::Local {
         return Some(
             "other machines can only use /livez, /readyz and /metrics, because clients need no login; see console.public",
         );
     }
     // The cookies of a session protect users who log in, because browsers do not send them to other names.
-    foreign_page(is_local && users != AdminUsers::LoggedIn, &[], method, headers)
+    let hosts = (access.users != AdminUsers::LoggedIn).then_some(&access.hosts);
+    foreign_page(hosts, method, headers)
 }
 
-/// The reason if the request can come from a web page of another origin. With `checks_host`, the only names of this
-/// machine are `localhost` and `own_names`.
+/// The reason if the request can come from a web page of another origin. Without `hosts`, any name is allowed.
+///
+/// The address of the peer proves nothing: a browser reaches a container through a published port.
 pub(crate) fn foreign_page(
-    checks_host: bool,
-    own_names: &[String],
+    hosts: Option<&AllowedHosts>,
     method: &Method,
     headers: &HeaderMap,
 ) -> Option<&'static str> {
     let host = headers.get(HOST).and_then(|host| host.to_str().ok()).unwrap_or_default();
-    if checks_host && !is_this_machine(host, own_names) {
-        return Some("the Host header is neither localhost nor an IP address");
+    if hosts.is_some_and(|hosts| !is_allowed(host, hosts)) {
+        return Some(
+            "the node does not know the domain name in the Host header; if the name is yours, add it to \
+             http.allowed.hosts",
+        );
     }
     let is_change = !matches!(*method, Method::GET | Method::HEAD);
     if is_change && let Some(origin) = headers.get(ORIGIN) {
@@ -95,12 +105,10 @@ pub(crate) fn foreign_page(
     None
 }
 
-/// Whether the host is a name of this machine or an IP address. Requests without a host do not come from browsers.
-fn is_this_machine(host: &str, own_names: &[String]) -> bool {
+/// Requests without a host do not come from browsers.
+fn is_allowed(host: &str, hosts: &AllowedHosts) -> bool {
     let Ok(authority) = host.parse::<Authority>() else { return host.is_empty() };
-    let name = authority.host().trim_start_matches('[').trim_end_matches(']');
-    let mut names = own_names.iter().map(String::as_str).chain(["localhost"]);
-    name.parse::<IpAddr>().is_ok() || names.any(|own| own.eq_ignore_ascii_case(name))
+    hosts.contains(authority.host().trim_start_matches('[').trim_end_matches(']'))
 }
 
 #[cfg(test)]
@@ -108,6 +116,10 @@ mod tests {
     use axum::http::HeaderValue;
 
     use super::*;
+
+    fn access(users: AdminUsers) -> AdminAccess {
+        AdminAccess { users, hosts: AllowedHosts::default() }
+    }
 
     fn accepts(
         users: AdminUsers,
@@ -122,7 +134,7 @@ mod tests {
         if !origin.is_empty() {
             headers.insert(ORIGIN, HeaderValue::from_str(origin).unwrap());
         }
-        reason_to_reject(users, is_local, &method, path, &headers).is_none()
+        reason_to_reject(&access(users), is_local, &method, path, &headers).is_none()
     }
 
     #[test]
@@ -153,10 +165,18 @@ mod tests {
     }
 
     #[test]
+    fn a_public_console_checks_the_name_for_each_peer() {
+        let accepts = |path, host| accepts(AdminUsers::Public, false, Method::GET, path, host, "");
+        assert!(!accepts("/api/v1/topics", "evil.example:9644"));
+        assert!(accepts("/api/v1/topics", "kafka:9644") && accepts("/metrics", "evil.example"));
+    }
+
+    #[test]
     fn clients_of_a_proxy_are_other_machines() {
         let mut headers = HeaderMap::new();
         headers.insert("x-forwarded-prefix", HeaderValue::from_static("/kafka"));
-        let accepts = |users| reason_to_reject(users, true, &Method::GET, "/", &headers).is_none();
+        let accepts =
+            |users| reason_to_reject(&access(users), true, &Method::GET, "/", &headers).is_none();
         assert!(
             !accepts(AdminUsers::Local)
                 && accepts(AdminUsers::LoggedIn)

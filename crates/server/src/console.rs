@@ -3,6 +3,7 @@
 mod clients;
 mod node_data;
 mod session_store;
+mod token;
 
 use std::{
     collections::BTreeSet,
@@ -12,7 +13,9 @@ use std::{
 
 use chronik_broker::Node;
 use chronik_cli::{ConsoleArgs, Failure, Global};
-use chronik_config::{AdminUsers, ConsoleMode, HttpAddress, Listener, NodeConfig, OidcClient};
+use chronik_config::{
+    AdminUsers, AllowedHosts, ConsoleMode, HttpAddress, Listener, NodeConfig, OidcClient,
+};
 use chronik_connect::Cluster;
 use chronik_console::{ConnectClusters, IdentityProvider, Options};
 pub(crate) use chronik_console::{Console, run_filter_process};
@@ -21,8 +24,11 @@ use chronik_net::ListenerInfo;
 use chronik_security::{Caller, sasl::Mechanism};
 use tokio::sync::RwLock;
 
-use self::{clients::ConsoleClients, node_data::NodeData, session_store::NodeSessions};
+use self::{
+    clients::ConsoleClients, node_data::NodeData, session_store::NodeSessions, token::Gate,
+};
 use crate::{
+    access::AdminAccess,
     http,
     listener::{HttpListener, HttpListenerError},
     node_client::{ClientListener, NodeHandle},
@@ -170,13 +176,17 @@ pub(crate) async fn run(global: &Global, args: &ConsoleArgs) -> Result<(), Failu
         registry: cluster.registry,
         connect: ConnectClusters::new(&cluster.env, cluster.connect),
     };
-    let routes = Console::new(cluster.env, options).router();
-    let url = format!("http://{}:{}/", address.host, listener.port);
+    let gate = Gate::new(Console::new(cluster.env.clone(), options).router(), &cluster.env.rng);
+    let origin = format!("http://{}:{}", address.host, listener.port);
+    let printed_url = format!("{origin}{}", gate.path());
+    let browser_url = format!("{origin}{}", gate.single_use_path());
+
+    let access = AdminAccess { users: AdminUsers::Local, hosts: AllowedHosts::default() };
     let _serving =
-        listener.start("console", http::service(routes, AdminUsers::Local, CONNECTIONS_MAX));
-    cluster.output.text(&format!("{url}\n"))?;
+        listener.start("console", http::service(gate.into_router(), access, CONNECTIONS_MAX));
+    cluster.output.text(&format!("{printed_url}\n"))?;
     if !args.no_browser {
-        chronik_cli::open_browser(&cluster.output, &url);
+        chronik_cli::open_browser(&cluster.output, &browser_url);
     }
     chronik_cli::interrupted().await;
     Ok(())

@@ -39,7 +39,7 @@ use tokio::sync::RwLock;
 
 use self::metrics_format::MetricsFormat;
 use crate::{
-    access,
+    access::{self, AdminAccess},
     console::Console,
     listener::{Peer, Service},
     logging::LogLevel,
@@ -61,8 +61,8 @@ pub(crate) struct Admin {
 }
 
 /// Serves the routes to those whom `access` accepts.
-pub(crate) fn service(routes: Router, users: AdminUsers, connections_max: usize) -> Service {
-    let routes = routes.layer(from_fn_with_state(users, access::check));
+pub(crate) fn service(routes: Router, access: AdminAccess, connections_max: usize) -> Service {
+    let routes = routes.layer(from_fn_with_state(Arc::new(access), access::check));
     Service { routes, connections_max, has_streams: true }
 }
 

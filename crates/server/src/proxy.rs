@@ -21,7 +21,7 @@ use axum::{
     response::{IntoResponse, Response},
 };
 use chronik_broker::{CallerError, HTTP_CLIENT_ID, HttpLogins, Node};
-use chronik_config::{HttpProxy, NodeConfig};
+use chronik_config::{AllowedHosts, HttpProxy, NodeConfig};
 use chronik_config_keys::TimestampType;
 use chronik_env::{DecompressionBudget, Env};
 use chronik_net::ListenerInfo;
@@ -62,8 +62,8 @@ pub(crate) struct RunningProxy {
 struct Gate {
     /// `None` if clients need no login.
     logins: Option<HttpLogins>,
-    /// The names of this machine in the configuration. A balancer on it can serve a listed page under its own name.
-    own_names: Vec<String>,
+    /// With the hosts of `origins`, because a balancer can serve a listed page under its own name.
+    hosts: AllowedHosts,
     origins: Vec<String>,
 }
 
@@ -110,17 +110,12 @@ impl<'c> Prepared<'c> {
             Proxy::new(env.clone(), Arc::new(cluster), &options, &mut node.registry().lock());
 
         let threads = config.concurrency.handshakes;
-        let advertised = config.listeners.iter().map(|listener| &listener.advertised_host);
         let of_pages = settings.origins.iter().filter_map(|origin| cors::host_of(origin));
         let gate = Gate {
             logins: settings
                 .requires_login
                 .then(|| node.http_logins(&settings.sasl_listeners, threads)),
-            own_names: advertised
-                .chain([&settings.address.host])
-                .cloned()
-                .chain(of_pages)
-                .collect(),
+            hosts: config.allowed_hosts.clone().with(of_pages),
             origins: settings.origins.clone(),
         };
 
@@ -182,15 +177,13 @@ impl Gate {
     ) -> Result<Request, ApiError> {
         let (mut head, body) = request.into_parts();
         // Browsers send the password of a login to no other name.
-        let checks_host = peer.address.ip().to_canonical().is_loopback() && self.logins.is_none();
+        let hosts = self.logins.is_none().then_some(&self.hosts);
         let checked_method = if has_listed_origin { &Method::GET } else { &head.method };
-        if let Some(reason) =
-            access::foreign_page(checks_host, &self.own_names, checked_method, &head.headers)
-        {
+        if let Some(reason) = access::foreign_page(hosts, checked_method, &head.headers) {
             return Err(ApiError::new(
                 code::DENIED,
                 format!(
-                    "Forbidden: {reason}. To allow a domain name or a page, add its origin, such as https://shop.example, to \
+                    "Forbidden: {reason}. To allow a page, add its origin, such as https://shop.example, to \
                      http.proxy.cors.origins; see docs/http.md#web-pages"
                 ),
             ));

@@ -22,7 +22,7 @@ use axum::{
     response::{IntoResponse, Response},
 };
 use chronik_broker::{HttpLogins, Node, SchemaRegistry};
-use chronik_config::{NodeConfig, RegistryListener};
+use chronik_config::{AllowedHosts, NodeConfig, RegistryListener};
 use chronik_env::Env;
 use chronik_registry::{Error, api, code};
 use chronik_security::ClientAddress;
@@ -54,8 +54,7 @@ struct Registry {
     registry: SchemaRegistry,
     /// `None` if clients need no login.
     logins: Option<HttpLogins>,
-    /// The names of this machine in the configuration.
-    own_names: Vec<String>,
+    hosts: AllowedHosts,
     memory: BodyMemory,
 }
 
@@ -91,13 +90,12 @@ impl<'c> Prepared<'c> {
         let url = options::url(config, &settings.address, listener.port);
 
         let threads = config.concurrency.handshakes;
-        let advertised = config.listeners.iter().map(|listener| &listener.advertised_host);
         let state = Registry {
             registry,
             logins: settings
                 .requires_login
                 .then(|| node.http_logins(&settings.sasl_listeners, threads)),
-            own_names: advertised.chain([&settings.address.host]).cloned().collect(),
+            hosts: config.allowed_hosts.clone(),
             memory: BodyMemory::default(),
         };
 
@@ -162,10 +160,8 @@ impl Registry {
     ) -> Result<chronik_registry::Response, Error> {
         let (head, body) = request.into_parts();
         // Browsers send the password of a login to no other name.
-        let checks_host = peer.address.ip().to_canonical().is_loopback() && self.logins.is_none();
-        if let Some(reason) =
-            access::foreign_page(checks_host, &self.own_names, &head.method, &head.headers)
-        {
+        let hosts = self.logins.is_none().then_some(&self.hosts);
+        if let Some(reason) = access::foreign_page(hosts, &head.method, &head.headers) {
             return Err(Error::new(code::DENIED, format!("Forbidden: {reason}")));
         }
 

@@ -16,6 +16,7 @@ use tokio::{
 
 #[cfg(feature = "cli")]
 use crate::{
+    access::AdminAccess,
     connect,
     node_client::NodeHandle,
     proxy::{self, RunningProxy},
@@ -135,8 +136,8 @@ impl Running {
             };
             admin_port = Some(listener.port);
             let routes = http::routes(state, admin.users, console).merge(iceberg::routes(&catalog));
-            _admin =
-                Some(listener.start("admin", http::service(routes, admin.users, connections_max)));
+            let access = AdminAccess { users: admin.users, hosts: config.allowed_hosts.clone() };
+            _admin = Some(listener.start("admin", http::service(routes, access, connections_max)));
         }
         let registry = match &config.registry_listener {
             Some(settings) if level.is_some() || !settings.is_default => {

@@ -401,8 +401,18 @@ fn the_command_serves_the_console_of_another_cluster() {
         .spawn_guarded();
     let mut url = String::new();
     BufReader::new(console.stdout.take().unwrap()).read_line(&mut url).unwrap();
-    browser.port = url.trim_end_matches("/\n").rsplit_once(':').unwrap().1.parse().unwrap();
-    let session = browser.get("/session");
+    let (port, token) =
+        url.trim_end_matches("/\n").rsplit_once(':').unwrap().1.split_once('/').unwrap();
+    browser.port = port.parse().unwrap();
+    let get = |path: &str| browser.request(&format!("GET {path}"), &browser.headers(), "");
+
+    // Another account of the machine knows only the port.
+    for path in ["/", "/api/v1/session", "/guess/api/v1/session", "/metrics"] {
+        assert_eq!(get(path).status, 403, "{path}");
+    }
+    let page = get(&format!("/{token}/topics"));
+    assert!(String::from_utf8_lossy(&page.body).contains(&format!("\"/{token}/")), "{page:?}");
+    let session = get(&format!("/{token}/api/v1/session")).json();
     drop(console);
     assert_eq!(session["bootstrap"], json!(browser.node.address));
     assert_eq!(session["mode"], json!("read-only"));
@@ -674,4 +684,25 @@ fn authors_of_changes_are_shown_to_users_with_the_right() {
     browser.change("POST", "/acls", &entry);
     assert_eq!(browser.log_in("ben", "x").status, 200);
     assert!(!browser.get(events).to_string().contains("User:admin"));
+}
+
+#[test]
+fn a_command_trusts_the_console_by_the_trust_store_of_the_cluster() {
+    let stores = concat!(env!("CARGO_MANIFEST_DIR"), "/../net/src/tls/tests/stores");
+    let directory = Directory::new("console-private-authority");
+    let [port, admin_port] = [free_port(), free_port()];
+    let settings = [
+        format!("listeners=SSL://localhost:{port}"),
+        format!("admin.listener=https://localhost:{admin_port}"),
+        format!("ssl.keystore.location={stores}/server.pem"),
+    ];
+    let node =
+        Node::start_with(&directory.0.join("data"), &settings.each_ref().map(String::as_str));
+
+    let command = format!(
+        "chronik why latency -f json -b localhost:{port} --console https://localhost:{admin_port} \
+         -X security.protocol=SSL -X ssl.truststore.location={stores}/ca.pem"
+    );
+    let output = node.shell(&command, &directory.0);
+    assert!(output.text.contains("\"findings\""), "{}", output.text);
 }
