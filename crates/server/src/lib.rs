@@ -44,6 +44,8 @@ mod options;
 mod panics;
 #[cfg(feature = "cli")]
 mod permissions;
+#[cfg(feature = "cli")]
+mod private_files;
 mod process_metrics;
 #[cfg(feature = "cli")]
 mod proxy;

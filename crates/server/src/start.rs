@@ -21,7 +21,7 @@ use tokio::{
 use crate::{
     Running, StartError, config_command, healthcheck,
     logging::LogLevel,
-    machine, permissions,
+    machine, permissions, private_files,
     setup::PendingSetup,
     zookeeper::{Registration, SeveralBrokers},
 };
@@ -54,6 +54,7 @@ pub(crate) fn run(args: &NodeArgs) -> Exit {
         let exposures: Vec<_> = config.exposures.iter().map(|found| found.text.as_str()).collect();
         tracing::warn!("{}; see docs/security.md", exposures.join("; "));
     }
+    private_files::restrict_new();
     let runtime = match runtime_with(config.worker_threads) {
         Ok(runtime) => runtime,
         Err(error) => return not_started(&error),
@@ -140,6 +141,10 @@ async fn run_node(config: &NodeConfig, level: LogLevel) -> Exit {
         name = signals.next() => return exit_during_startup(name),
     };
     readiness.get_or_init(|| running.readiness.clone());
+
+    // Only a node that has started knows that the directories are its own.
+    let own_config = config.clone();
+    tokio::spawn(chronik_env::blocking(move || private_files::restrict_existing(&own_config)));
 
     let serve = async {
         let failed_setup = match &setup {

@@ -49,6 +49,7 @@ mod mirror;
 mod monitoring;
 mod node_authentication;
 mod overridden_settings;
+mod private_files;
 mod process;
 mod producer_ids;
 mod program;
