@@ -66,6 +66,8 @@ pub enum ObstacleKind {
     PartitionsOffline,
     /// Partitions would reject `acks=all`.
     BelowMinIsr,
+    /// The node would not work after its start.
+    CannotReturn,
     /// The user may not describe some topics of the node.
     NotPermitted,
 }
@@ -93,6 +95,11 @@ pub async fn check(client: &Client, node: i32) -> Result<StopCheck> {
     let missing_voters = causes.iter().find(|problem| problem.kind == "voters_missing").cloned();
     let slow_disks = causes.iter().filter(|problem| problem.kind == "disk_slow");
     let slow: BTreeSet<i32> = slow_disks.flat_map(Problem::nodes).collect();
+    let rejected_stores = causes.iter().filter(|problem| problem.kind == "certificate_rejected");
+    let own_rejections = rejected_stores.filter(|problem| problem.nodes().any(|id| id == node));
+    let mut obstacles = Vec::from_iter(own_rejections.map(|problem| {
+        Obstacle::new(ObstacleKind::CannotReturn, problem.text.clone(), problem.remedy.clone())
+    }));
     causes.retain(|problem| IMPAIRING.contains(&problem.kind.as_str()));
     if !has_quorum {
         // The metadata is then outdated, and no partition can get another leader.
@@ -101,7 +108,6 @@ pub async fn check(client: &Client, node: i32) -> Result<StopCheck> {
 
     let impaired: BTreeSet<i32> = causes.iter().flat_map(Problem::nodes).collect();
     let is_down = problems::down_nodes(&causes).contains(&node);
-    let mut obstacles = Vec::new();
     if let Some(mut obstacle) = voters::check(client, node, &impaired).await? {
         if let Some(problem) = missing_voters.filter(|_| obstacle.unavoidable) {
             obstacle.unavoidable = false;

@@ -84,3 +84,59 @@ fn a_running_cluster_introduces_and_replaces_its_secret() {
     let records = cluster.run("consume orders --all -f %s\\n");
     assert_eq!(records.lines().count(), 15, "{records}");
 }
+
+#[test]
+fn a_second_broker_on_the_same_machine_does_not_join_a_node_that_requires_logins() {
+    let mut cluster = Cluster::new("same-machine", 2, &[]);
+    let (client, controller) = cluster.ports[0];
+    let voter = format!("controller.quorum.voters=1@127.0.0.1:{controller}");
+    let listeners = format!(
+        "listeners=SASL_PLAINTEXT://127.0.0.1:{client},CONTROLLER://127.0.0.1:{controller}"
+    );
+    cluster.start_node(1, &[&voter, &listeners, "sasl.enabled.mechanisms=SCRAM-SHA-512"]);
+    cluster.wait_until_ready(1);
+
+    let listeners = format!("listeners=PLAINTEXT://127.0.0.1:{}", cluster.ports[1].0);
+    cluster.start_node(2, &[&voter, &listeners, "process.roles=broker"]);
+    cluster.wait_for_log(2, "handshake rejected");
+}
+
+#[test]
+fn a_renewal_that_would_fail_at_the_next_start_is_a_problem_and_prevents_a_stop() {
+    let mut cluster = Cluster::new("renewal", 3, &[]);
+    let directory = cluster.directory.0.clone();
+    let stored = |name: &str| std::fs::read_to_string(format!("{STORES}/{name}")).unwrap();
+    let install =
+        |id: usize, text: &str| std::fs::write(directory.join(format!("{id}.pem")), text).unwrap();
+    let trusted = directory.join("trusted.pem");
+    std::fs::write(&trusted, stored("ca.pem") + &stored("public-ca.pem")).unwrap();
+    for id in 1..=3 {
+        install(id, &stored("server.pem"));
+        cluster.start_node(
+            id,
+            &[
+                "listener.security.protocol.map=PLAINTEXT:PLAINTEXT,CONTROLLER:SSL",
+                "ssl.client.auth=required",
+                "super.users=User:CN=localhost",
+                &format!("ssl.truststore.location={}", trusted.display()),
+                &format!("ssl.keystore.location={}/{id}.pem", directory.display()),
+            ],
+        );
+    }
+    cluster.wait_until_healthy();
+
+    let [old, new] = ["server.pem", "server-v1.pem"].map(stored);
+    let certificate_start = |text: &str| text.find("-----BEGIN CERTIFICATE").unwrap();
+    install(2, &[&old[..certificate_start(&old)], &new[certificate_start(&new)..]].concat());
+    install(3, &stored("server-only.pem"));
+    for id in [2, 3] {
+        let text = format!("Listener CONTROLLER of node {id} keeps its previous certificates");
+        cluster.retry_until("cluster health", 10, &text);
+        cluster.expect(&format!("cluster can-stop {id} --allow-unavoidable"), 10, &text);
+    }
+    cluster.run("cluster can-stop 1 --wait 60s");
+
+    [2, 3].into_iter().for_each(|id| install(id, &new));
+    cluster.wait_until_healthy();
+    cluster.run("cluster can-stop 3 --wait 60s");
+}

@@ -340,6 +340,15 @@ groups:
             Consumers with isolation.level=read_committed wait for them. Find them with `chronik transaction list
             --hanging` and end them with `chronik transaction abort`.
 
+      - alert: ChronikCertificateRejected
+        expr: max by (job) (chronik_problems{kind="certificate_rejected"}) > 0
+        for: 5m
+        labels: { severity: warning }
+        annotations:
+          summary: "{{ $labels.job }}: a node cannot use its renewed certificate"
+          description: >-
+            The node would fail after a restart. `chronik cluster health` names the file and the cause.
+
       - alert: ChronikCertificateExpiring
         expr: max by (job) (chronik_problems{kind="certificate_expiring"}) > 0
         for: 15m

@@ -100,6 +100,8 @@ kinds! {
         "Replace the key store. The node loads it within 10 seconds, without a restart.";
     CERTIFICATE_EXPIRED: "certificate_expired", Bad,
         "Replace the key store. The node loads it within 10 seconds, without a restart.";
+    CERTIFICATE_REJECTED: "certificate_rejected", Warn,
+        "Correct the files, or put the previous ones back, before the node restarts. The node checks them every 10 seconds.";
     PROVIDER_KEYS_MISSING: "provider_keys_missing", Bad,
         "Make the identity provider reachable from this node, or correct sasl.oauthbearer.jwks.endpoint.url. The node \
          keeps trying, and so do its clients (docs/security.md#while-the-provider-is-down).";

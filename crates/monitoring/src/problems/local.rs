@@ -12,10 +12,10 @@ use chronik_log::{DiskResource, Volume, VolumeHealth};
 use chronik_types::{BrokerId, Timestamp, TopicPartition};
 
 use super::kinds::{
-    CERTIFICATE_EXPIRED, CERTIFICATE_EXPIRING, CLEANUP_FAILING, CLEANUP_PAUSED, DIRECTORY_OFFLINE,
-    DISK_FULL, DISK_NEARLY_FULL, DISK_STALLED, FILE_LIMIT, FOREIGN_METADATA, HANGING_TRANSACTION,
-    OVERRIDDEN_SETTING, REPLICAS_AWAITED, REPLICAS_DIVERGED, STRAY_LOGS, UNSUPPORTED_CLIENT,
-    VOTER_ABSTAINS,
+    CERTIFICATE_EXPIRED, CERTIFICATE_EXPIRING, CERTIFICATE_REJECTED, CLEANUP_FAILING,
+    CLEANUP_PAUSED, DIRECTORY_OFFLINE, DISK_FULL, DISK_NEARLY_FULL, DISK_STALLED, FILE_LIMIT,
+    FOREIGN_METADATA, HANGING_TRANSACTION, OVERRIDDEN_SETTING, REPLICAS_AWAITED, REPLICAS_DIVERGED,
+    STRAY_LOGS, UNSUPPORTED_CLIENT, VOTER_ABSTAINS,
 };
 use super::{blocked_journal, slow_disk, topic_case, voters};
 use crate::Monitoring;
@@ -46,6 +46,7 @@ pub(super) fn known(monitoring: &Monitoring) -> Vec<Problem> {
     faults.extend(monitoring.core.reported_problems.all());
     let certificates = monitoring.core.options.certificates.validities();
     faults.extend(certificates.filter_map(|(name, valid)| certificate(node, name, &valid, now)));
+    faults.extend(rejected_certificates(monitoring));
     faults
 }
 
@@ -69,6 +70,17 @@ pub(super) fn measured(monitoring: &Monitoring) -> Vec<Problem> {
     let lasting = options.scaled(chronik_core::tasks::LASTING);
     faults.extend(monitoring.core.failures.problems(options.node_id, &others, lasting));
     faults
+}
+
+fn rejected_certificates(monitoring: &Monitoring) -> impl Iterator<Item = Problem> {
+    let options = &monitoring.core.options;
+    let node = options.node_id;
+    options.certificates.rejections().map(move |(listener, reason)| {
+        let text = format!(
+            "Listener {listener} of node {node} keeps its previous certificates, and would fail after a restart: {reason}."
+        );
+        Problem::of_node(&CERTIFICATE_REJECTED, node, text).subject(listener)
+    })
 }
 
 fn paused_cleanup(monitoring: &Monitoring) -> Option<Problem> {

@@ -15,4 +15,9 @@ impl Certificates {
     pub fn validities(&self) -> impl Iterator<Item = (&str, Range<Timestamp>)> {
         self.0.iter().filter_map(|(name, tls)| Some((name.as_str(), tls.validity()?)))
     }
+
+    /// The name of each listener whose changed stores are not usable, and the reason.
+    pub fn rejections(&self) -> impl Iterator<Item = (&str, String)> {
+        self.0.iter().filter_map(|(name, tls)| Some((name.as_str(), tls.rejection()?)))
+    }
 }

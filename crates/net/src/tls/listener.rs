@@ -10,7 +10,7 @@ use parking_lot::Mutex;
 use rustls::{ClientConfig, InvalidMessage, ServerConfig, server::Acceptor};
 use tokio_rustls::{LazyConfigAcceptor, server::TlsStream};
 
-use super::server_config::{LoadedTls, StoreBytes, TlsError, build, read_stores};
+use super::server_config::{LoadedTls, StoreBytes, TlsError, build, check_renewal, read_stores};
 use crate::handshakes::PendingConnection;
 
 /// The handshake of a connection failed.
@@ -41,6 +41,8 @@ struct TlsState {
     active: Arc<LoadedTls>,
     /// The stores that were read last, and whether they are valid.
     last_read: (StoreBytes, bool),
+    /// The reason why the stores on the disk are not the active ones.
+    rejection: Option<String>,
 }
 
 /// The result of [`TlsListener::reload`].
@@ -69,12 +71,29 @@ impl TlsListener {
     ) -> Result<Self, TlsError> {
         let stores = read_stores(&settings, &*disk)?;
         let active = Arc::new(build(&settings, nodes.as_ref(), &stores)?);
-        let state = Mutex::new(TlsState { active, last_read: (stores, true) });
+        let state = Mutex::new(TlsState { active, last_read: (stores, true), rejection: None });
         Ok(Self { settings, nodes, disk, state })
     }
 
     /// Loads the stores again if they have changed. Blocks on the disk.
     pub(super) fn reload(&self) -> Reload {
+        let reload = self.activate_changed_stores();
+        match &reload {
+            Reload::Invalid(error) => self.state.lock().rejection = Some(error.to_string()),
+            Reload::Unchanged { valid: false } => {}
+            Reload::Unchanged { valid: true } | Reload::Replaced { .. } => {
+                self.state.lock().rejection = None
+            }
+        }
+        reload
+    }
+
+    /// The reason why the last reload has kept the previous stores.
+    pub(crate) fn rejection(&self) -> Option<String> {
+        self.state.lock().rejection.clone()
+    }
+
+    fn activate_changed_stores(&self) -> Reload {
         let stores = match read_stores(&self.settings, &*self.disk) {
             Ok(stores) => stores,
             Err(error) => return Reload::Invalid(error),
@@ -86,7 +105,10 @@ impl TlsListener {
         if let Some(valid) = valid {
             return Reload::Unchanged { valid };
         }
-        let built = build(&self.settings, self.nodes.as_ref(), &stores).map(Arc::new);
+        let built = build(&self.settings, self.nodes.as_ref(), &stores).and_then(|new| {
+            check_renewal(&self.settings, &self.active(), &new)?;
+            Ok(Arc::new(new))
+        });
         let mut state = self.state.lock();
         state.last_read = (stores, built.is_ok());
         match built {

@@ -43,6 +43,11 @@ enum TlsErrorKind {
     NoTrustedCertificates(#[from] NoTrustedCertificates),
     #[error("none of these cipher suites is supported; set one of {0}")]
     CipherSuites(String),
+    #[error(
+        "other nodes would reject this certificate: {0}. It needs a trusted issuer, a name in super.users, and the \
+         extended key usage clientAuth"
+    )]
+    NotOfNode(String),
     #[error(transparent)]
     Tls(#[from] rustls::Error),
 }
@@ -59,6 +64,8 @@ pub(super) struct LoadedTls {
     pub config: Arc<ServerConfig>,
     /// The configuration for connections to other nodes, if they authenticate with certificates.
     pub node_client: Option<Arc<ClientConfig>>,
+    /// The reason why a node with these stores would reject the own certificate.
+    pub node_rejection: Option<String>,
     /// The certificates that are trusted to issue client certificates.
     pub trusted: HashSet<CertificateDer<'static>>,
     /// The validity of the own certificate that expires first.
@@ -89,6 +96,7 @@ pub(super) fn build(
     let contents = parse(&settings.key_store, settings, &stores.keys);
     let contents = contents.map_err(|error| in_key_store(error.into()))?;
     let provider = provider(&settings.cipher_suites)?;
+    let chains = Vec::from_iter(contents.keys.iter().map(|entry| entry.chain.clone()));
     let keys = Arc::new(OwnKeys::new(contents.keys).map_err(|error| in_key_store(error.into()))?);
     if let Some(weakness) = keys.weakness() {
         tracing::warn!(
@@ -104,6 +112,7 @@ pub(super) fn build(
     let builder = builder.map_err(|error| place("ssl.enabled.protocols", error))?;
     let mut trusted = HashSet::new();
     let mut node_client = None;
+    let mut node_rejection = None;
     let builder = match (&settings.trust_store, &stores.trusted) {
         (Some(store), Some(bytes)) if settings.client_auth != ClientAuth::None => {
             let in_trust_store =
@@ -118,9 +127,12 @@ pub(super) fn build(
             trusted.clone_from(trust.certificates());
             if let Some(nodes) = nodes {
                 let mapping = settings.principal_mapping.clone();
-                let (keys, trust, nodes) =
-                    (Arc::clone(&keys), Arc::clone(&trust), Arc::clone(nodes));
-                let built = node_client::build(keys, trust, mapping, nodes, (provider, &versions));
+                let verifier =
+                    node_client::verifier(Arc::clone(&trust), mapping, Arc::clone(nodes));
+                let start = validity.as_ref().map(|time| time.start);
+                node_rejection = node_client::rejection(&verifier, &chains, start);
+
+                let built = node_client::build(Arc::clone(&keys), verifier, (provider, &versions));
                 node_client = Some(built.map_err(|error| in_trust_store(error.into()))?);
             }
             let is_mandatory = settings.client_auth == ClientAuth::Required;
@@ -136,7 +148,24 @@ pub(super) fn build(
         config.session_storage = Arc::new(NoServerSessionStorage {});
         config.send_tls13_tickets = 0;
     }
-    Ok(LoadedTls { config: Arc::new(config), node_client, trusted, validity })
+    Ok(LoadedTls { config: Arc::new(config), node_client, node_rejection, trusted, validity })
+}
+
+/// Checks that new stores do not exclude a node that the `active` ones admit. Its open connections would hide that
+/// until the next restart. A node whose trust store lacks its own issuer cannot tell.
+pub(super) fn check_renewal(
+    settings: &Tls,
+    active: &LoadedTls,
+    new: &LoadedTls,
+) -> Result<(), TlsError> {
+    match (&active.node_rejection, &new.node_rejection) {
+        (None, Some(reason)) => Err(at(
+            &settings.key_store,
+            "ssl.keystore.key",
+            TlsErrorKind::NotOfNode(reason.clone()),
+        )),
+        _ => Ok(()),
+    }
 }
 
 fn validity(certificate: &[u8]) -> Option<Range<Timestamp>> {

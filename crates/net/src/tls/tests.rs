@@ -42,7 +42,8 @@ macro_rules! stores {
 }
 
 stores! {
-    "alice.pem", "ca.pem", "client-v1.pem", "expired.pem", "other-ca.pem", "self-signed.pem",
+    "alice.pem", "ca.pem", "client-v1.pem", "expired.pem", "other-ca.pem", "public-ca.pem",
+    "self-signed.pem", "server-only.pem",
     "server-encrypted.pem", "server-keytool.p12", "server-legacy.p12", "server-openssl.p12",
     "server-v1.pem", "server.jks", "server.pem", "trust.jks", "trust.p12",
 }
@@ -333,6 +334,31 @@ fn changed_stores_are_activated_only_if_all_are_valid() {
         trusted.contains(&parse(name, "").unwrap().trusted[0])
     };
     assert!(trusts("ca.pem", &previous.trusted) && trusts("other-ca.pem", &active.trusted));
+}
+
+#[test]
+fn a_node_keeps_its_certificate_if_other_nodes_would_reject_the_new_one() {
+    let env = env();
+    let settings = Arc::new(settings("server.pem", "ca.pem", ClientAuth::Required));
+    replace(&env, "ca.pem", &[bytes("ca.pem"), bytes("public-ca.pem")].concat());
+    let nodes = Arc::new(["User:localhost".to_owned()].into());
+    let listener = TlsListener::load(settings, Some(nodes), Arc::clone(&env.disk)).unwrap();
+
+    for (store, cause) in [
+        ("server-only.pem", "does not allow"),
+        ("alice.pem", "not in super.users"),
+        ("self-signed.pem", "UnknownIssuer"),
+    ] {
+        replace(&env, "server.pem", bytes(store));
+        assert!(matches!(listener.reload(), Reload::Invalid(_)), "{store}");
+        assert!(matches!(listener.reload(), Reload::Unchanged { valid: false }), "{store}");
+        let rejection = listener.rejection().unwrap();
+        assert!(rejection.contains(cause), "{rejection}");
+    }
+
+    replace(&env, "server.pem", bytes("server-v1.pem"));
+    assert!(matches!(listener.reload(), Reload::Replaced { .. }));
+    assert_eq!(listener.rejection(), None);
 }
 
 #[tokio::test(start_paused = true)]

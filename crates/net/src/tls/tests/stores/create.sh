@@ -28,6 +28,9 @@ keyUsage = keyCertSign,digitalSignature
 subjectKeyIdentifier = hash
 [server]
 subjectAltName = DNS:localhost,IP:127.0.0.1
+[server-only]
+subjectAltName = DNS:localhost,IP:127.0.0.1
+extendedKeyUsage = serverAuth
 [client]
 basicConstraints = CA:FALSE
 CONFIG
@@ -59,6 +62,11 @@ signed client-v1 "/CN=old" $later
 signed expired "/CN=expired" 20210101000000Z -extensions client
 cp "$work/ca.crt" ca.pem
 cp "$work/other-ca.crt" other-ca.pem
+
+# What public authorities issue.
+authority public-ca "/CN=Public CA"
+certificate server-only "/CN=localhost" $later -extensions server-only -cert "$work/public-ca.crt" -keyfile "$work/public-ca.key"
+cp "$work/public-ca.crt" public-ca.pem
 
 # The formats of key stores.
 openssl pkcs8 -topk8 -in "$work/server.key" -passout pass:secret -out "$work/encrypted.key"
