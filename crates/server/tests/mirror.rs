@@ -115,6 +115,18 @@ fn add_source(name: &str, local: Site) -> (Site, Site) {
 }
 
 #[test]
+fn a_source_with_acls_is_not_copied_into_an_open_cluster_by_default() {
+    let local = Site::start("open-copy", &["authorizer.class.name="]);
+    let (source, local) = add_source("open-copy", local);
+    source.run("topic create salaries && chronik acl grant ann read topic:salaries");
+
+    let refused = local.shell("chronik mirror create old --from source --yes");
+    assert!(refused.code != 0 && refused.text.contains("no authorizer"), "{}", refused.text);
+    assert!(!local.run("mirror list").contains("old"));
+    local.run("mirror create old --from source --no-acls --yes");
+}
+
+#[test]
 fn roles_follow_the_source_and_local_members_stay() {
     let (source, local) = start_pair("roles");
     source.run("topic create orders");

@@ -84,9 +84,9 @@ pub(super) async fn acls(check: &mut Check<'_>) -> Result<()> {
     }
 
     match lockout(local, &copied, &memberships.roles).await {
-        Err(error) if error.code() == Some(ErrorCode::SecurityDisabled) => check.warning(
-            "the source has ACLs, but this cluster has no authorizer and allows everything",
-            "Set authorizer.class.name on all nodes, or pass --no-acls.",
+        Err(error) if error.code() == Some(ErrorCode::SecurityDisabled) => check.error(
+            "the source has ACLs, but this cluster has no authorizer, so each client could read all copies",
+            "Set authorizer.class.name on all nodes. If the copies may be open, pass --no-acls.",
         ),
         Err(error) => return Err(error),
         Ok(Some(finding)) => check.warning(
