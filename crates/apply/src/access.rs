@@ -1,9 +1,10 @@
 //! The users and rights of a file.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use chronik_admin::{
-    acls::{self, Entry, Grant, parse_host, parse_operation, parse_principal, warnings},
+    acls::{self, Entry, Grant, block, parse_host, parse_operation, parse_principal, warnings},
+    command_line::command,
     failure::Result,
     files,
     users::{self, DEFAULT_MECHANISM},
@@ -11,7 +12,7 @@ use chronik_admin::{
 use chronik_client::{ConnectFailure, Connection};
 use chronik_env::{Env, env_var};
 use chronik_security::{
-    acl::{Acl, Host, Permission, Roles, WILDCARD},
+    acl::{Acl, Host, Permission, Roles, USER_TYPE, WILDCARD},
     sasl::{ClientCredentials, Mechanism, ScramMechanism},
 };
 use chronik_types::Secret;
@@ -231,10 +232,20 @@ impl Planner<'_> {
             }
         }
 
-        let removed = Vec::from_iter(existing.into_values().filter(|_| self.mode == Mode::Prune));
+        // A block answers an incident, so a file that is applied again must not end it.
+        let unlisted = existing.into_values().filter(|_| self.mode == Mode::Prune);
+        let (of_blocks, removed): (Vec<_>, Vec<_>) =
+            unlisted.partition(|acl| block::is_part(acl, before));
+        let blocked = BTreeSet::from_iter(
+            of_blocks.iter().filter_map(|acl| acl.principal.strip_prefix(USER_TYPE)),
+        );
+        self.plan.warnings.extend(blocked.into_iter().map(|name| {
+            format!("user {name} stays blocked until `{}`.", command(&["user", "unblock", name]))
+        }));
+
+        let remaining = [wanted, &of_blocks].concat();
         self.plan.warnings.extend(warnings::of_grant_with(self.client, wanted, roles).await);
-        self.plan.warnings.extend(warnings::of_removal(self.client, &removed, wanted).await);
-        self.plan.warnings.extend(acls::block::ended_by(&removed, before));
+        self.plan.warnings.extend(warnings::of_removal(self.client, &removed, &remaining).await);
 
         for acl in removed {
             changes.push(Change::new(Kind::Delete, object(&acl), Action::Revoke(vec![acl])));

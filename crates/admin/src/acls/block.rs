@@ -15,10 +15,10 @@ use super::{
 };
 use crate::{Result, command_line::command, lookup::Unchecked, roles, users};
 
-/// The reason not to add a block.
+/// The reason not to add a block, or not to remove its entries.
 #[derive(Debug)]
 pub struct Obstacle {
-    /// What the block would do, without a final period.
+    /// What the change would do, without a final period.
     pub cause: String,
     /// The next step.
     pub help: String,
@@ -103,18 +103,29 @@ pub fn is_blocked(principal: &str, existing: &[Acl]) -> bool {
     entries(principal).iter().all(|entry| existing.contains(entry))
 }
 
-/// The warnings for the blocks that end if `removed` are taken from `existing`.
+/// Whether an entry is a denial or a note of a block in `existing`. Only `user unblock` removes such an entry.
 #[must_use]
-pub fn ended_by(removed: &[Acl], existing: &[Acl]) -> Vec<String> {
-    let of_blocks = removed.iter().filter(|acl| entries(&acl.principal).contains(acl));
-    let mut names: Vec<&str> =
-        of_blocks.filter_map(|acl| acl.principal.strip_prefix(USER_TYPE)).collect();
-    names.sort_unstable();
-    names.dedup();
-    names.retain(|name| is_blocked(&format!("{USER_TYPE}{name}"), existing));
+pub fn is_part(acl: &Acl, existing: &[Acl]) -> bool {
+    let is_of_denial = |denial: &Acl| acl == denial || *acl == note_of(denial);
+    is_user(&acl.principal)
+        && entries(&acl.principal).iter().any(is_of_denial)
+        && is_blocked(&acl.principal, existing)
+}
 
-    let warning = |name: &str| format!("this ends the block of user {name}.");
-    names.into_iter().map(warning).collect()
+/// `user block` takes the name of one user.
+fn is_user(principal: &str) -> bool {
+    principal.strip_prefix(USER_TYPE).is_some_and(|name| name != WILDCARD)
+}
+
+/// The reason not to remove these entries from `existing`, if that would end a block.
+#[must_use]
+pub fn obstacle_to_removal(removed: &[Acl], existing: &[Acl]) -> Option<Obstacle> {
+    let part = removed.iter().find(|acl| is_part(acl, existing))?;
+    let name = part.principal.strip_prefix(USER_TYPE)?;
+    Some(Obstacle {
+        cause: format!("this would end the block of user {name}"),
+        help: format!("`{}` ends the block.", command(&["user", "unblock", name])),
+    })
 }
 
 /// Checks that a block stops the user, and only that user. `login` is the name with which the client has logged in.

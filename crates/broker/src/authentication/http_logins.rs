@@ -143,6 +143,12 @@ impl HttpLogins {
         }
     }
 
+    /// The salt of a user's SCRAM credential. It is no secret, and each new credential has another one.
+    #[must_use]
+    pub fn salt(&self, name: &str, mechanism: ScramMechanism) -> Option<Vec<u8>> {
+        self.credential(&ScramUser::new(name, mechanism)).map(|stored| stored.salt.clone())
+    }
+
     /// Whether the user has the right to describe the cluster.
     #[must_use]
     pub fn may_describe_cluster(&self, principal: &Principal, address: IpAddr) -> bool {

@@ -2,7 +2,7 @@
 
 use chronik_admin::{
     acls::{
-        self, Entry, Grant, Resource, parse_host, parse_operation, parse_principal,
+        self, Entry, Grant, Resource, block, parse_host, parse_operation, parse_principal,
         parse_stored_principal, warnings,
     },
     command_line::command,
@@ -110,7 +110,7 @@ pub(super) async fn revoke(context: &Context, args: &RevokeArgs) -> Result<()> {
     let client = context.client().await?;
     let existing = acls::read(&client).await?;
     let principal = stored_principal(&args.user, &existing);
-    let (acls, remaining): (Vec<_>, Vec<_>) = existing.into_iter().partition(|acl| {
+    let (acls, remaining): (Vec<_>, Vec<_>) = existing.iter().cloned().partition(|acl| {
         &*acl.principal == principal
             && acl.permission == permission(args.deny)
             && (args.operation.is_empty() || args.operation.contains(&acl.operation))
@@ -125,6 +125,10 @@ pub(super) async fn revoke(context: &Context, args: &RevokeArgs) -> Result<()> {
         let list = command(&["acl", "list", as_user.unwrap_or(&args.user)]);
         return Err(Failure::new(Exit::NotFound, "no entry matches; nothing was changed")
             .help(format!("`{list}` shows the entries.")));
+    }
+
+    if let Some(obstacle) = block::obstacle_to_removal(&acls, &existing) {
+        return Err(Failure::other(obstacle.cause).help(obstacle.help));
     }
 
     let warnings = Vec::from_iter(warnings::of_removal(&client, &acls, &remaining).await);

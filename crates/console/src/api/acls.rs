@@ -9,7 +9,7 @@ use axum::{
 };
 use chronik_admin::{
     acls::{
-        self, Decision, Entry, Grant, Question, Resource, parse_host, parse_operation,
+        self, Decision, Entry, Grant, Question, Resource, block, parse_host, parse_operation,
         parse_principal, warnings,
     },
     rights::Right,
@@ -135,9 +135,13 @@ async fn remove(
     let client = view.client().await?;
     let existing = acls::read(client).await?;
     let (acls, remaining): (Vec<_>, Vec<_>) =
-        existing.into_iter().partition(|acl| Entry::from(acl) == entry);
+        existing.iter().cloned().partition(|acl| Entry::from(acl) == entry);
     if acls.is_empty() {
         return Err(ApiError::new(StatusCode::NOT_FOUND, "this entry does not exist any more"));
+    }
+
+    if let Some(obstacle) = block::obstacle_to_removal(&acls, &existing) {
+        return Err(ApiError::new(StatusCode::CONFLICT, obstacle.cause).hint(obstacle.help));
     }
 
     intent.warnings.extend(warnings::of_removal(client, &acls, &remaining).await);

@@ -13,7 +13,7 @@ use chronik_types::Uuid;
 use serde::Deserialize;
 use serde_json::json;
 
-use super::token::{Claims, Origin, PREFIX, Reader};
+use super::token::{Claims, Origin, PREFIX, Reader, StoredPassword};
 use super::{Call, Error};
 
 const HOUR_MS: i64 = 3_600_000;
@@ -40,7 +40,19 @@ impl Call {
         let configured =
             self.catalog.logins.as_ref().map(HttpLogins::groups_claims).unwrap_or_default();
         let claims = Claims::verify(token, &tables.known_token_key(), table, tables.now_ms());
-        claims.and_then(|claims| claims.reader(&configured)).ok_or_else(Refused::default)
+        let reader =
+            claims.and_then(|claims| claims.reader(&configured)).ok_or_else(Refused::default)?;
+
+        // Another node can know of a new password earlier.
+        if !self.has_current_password(&reader) {
+            tables.catch_up().await;
+        }
+        self.has_current_password(&reader).then_some(reader).ok_or_else(Refused::default)
+    }
+
+    fn has_current_password(&self, reader: &Reader) -> bool {
+        let stored = reader.password.as_ref().zip(self.catalog.logins.as_ref());
+        stored.is_none_or(|(password, logins)| password.is_current(logins, &reader.principal))
     }
 
     fn own_token(&self) -> Option<&str> {
@@ -52,7 +64,8 @@ impl Call {
     /// The user of a password, of a token of an identity provider, or of a certificate.
     async fn log_in(&self, header: Option<&[u8]>) -> Result<Reader, Refused> {
         let login_ms = self.catalog.tables.now_ms();
-        let local = |principal| Reader { principal, origin: Origin::Local, login_ms };
+        let local =
+            |principal| Reader { principal, origin: Origin::Local, login_ms, password: None };
         let Some(logins) = &self.catalog.logins else { return Ok(local(Principal::anonymous())) };
         let Some(header) = header.filter(|_| logins.has_users()) else {
             return self.peer.certificate().cloned().map(local).ok_or_else(Refused::default);
@@ -69,7 +82,14 @@ impl Call {
             }
             Credential::Static | Credential::Scram(_) => Origin::Local,
         };
-        Ok(Reader { principal: login.principal, origin, login_ms })
+        let password = match login.credential {
+            Credential::Scram(mechanism) => Some(
+                StoredPassword::find(logins, &login.principal, mechanism)
+                    .ok_or_else(Refused::default)?,
+            ),
+            Credential::Static | Credential::Token { .. } => None,
+        };
+        Ok(Reader { principal: login.principal, origin, login_ms, password })
     }
 
     /// The user of a request to the catalog.

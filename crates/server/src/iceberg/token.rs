@@ -3,13 +3,15 @@
 //! **Invariants**
 //! - If groups are read, a token that derives from one of the identity provider ends no later than that one. This also
 //!   holds for a user without groups, who can have joined a denied group since.
+//! - A token that derives from a SCRAM password ends with that password.
 //! - A token is refused if this node could have found other groups in the login from which it derives.
 
 use std::collections::BTreeSet;
 
 use aws_lc_rs::hmac;
 use base64::{Engine as _, engine::general_purpose::URL_SAFE_NO_PAD};
-use chronik_security::{Groups, Principal};
+use chronik_broker::HttpLogins;
+use chronik_security::{Groups, Principal, sasl::ScramMechanism};
 use chronik_types::Uuid;
 use serde::{Deserialize, Serialize};
 use serde_json::json;
@@ -22,6 +24,31 @@ pub(super) struct Reader {
     pub principal: Principal,
     pub origin: Origin,
     pub login_ms: i64,
+    /// `None` for a login without SCRAM.
+    pub password: Option<StoredPassword>,
+}
+
+/// Identifies the SCRAM credential of a login, also among later ones of the same user.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub(super) struct StoredPassword {
+    /// Kafka's number.
+    mechanism: i8,
+    /// In Base64.
+    salt: String,
+}
+
+impl StoredPassword {
+    /// The credential that the user has now.
+    pub fn find(logins: &HttpLogins, user: &Principal, mechanism: ScramMechanism) -> Option<Self> {
+        let salt = logins.salt(user.name(), mechanism)?;
+        Some(Self { mechanism: mechanism.code(), salt: URL_SAFE_NO_PAD.encode(salt) })
+    }
+
+    /// Whether the user still has this credential.
+    pub fn is_current(&self, logins: &HttpLogins, user: &Principal) -> bool {
+        let mechanism = ScramMechanism::from_code(self.mechanism);
+        mechanism.and_then(|mechanism| Self::find(logins, user, mechanism)).as_ref() == Some(self)
+    }
 }
 
 /// The credentials of a login.
@@ -49,6 +76,7 @@ pub(super) struct Claims {
     groups: Vec<String>,
     #[serde(default)]
     origin: Origin,
+    password: Option<StoredPassword>,
     /// The ID of the table whose files the token opens; `None` for the catalog.
     table: Option<String>,
     login_ms: i64,
@@ -58,7 +86,7 @@ pub(super) struct Claims {
 impl Claims {
     /// The claims of a token that ends at `latest_ms`, or earlier with the groups of its reader.
     pub fn new(reader: &Reader, table: Option<Uuid>, latest_ms: i64) -> Self {
-        let Reader { principal, origin, login_ms } = reader;
+        let Reader { principal, origin, login_ms, password } = reader;
         let expiry_ms = match origin {
             Origin::Provider { groups_claims, expiry_ms } if !groups_claims.is_empty() => {
                 latest_ms.min(*expiry_ms)
@@ -69,6 +97,7 @@ impl Claims {
             user: (*principal != Principal::anonymous()).then(|| principal.name().to_owned()),
             groups: principal.groups().names().map(str::to_owned).collect(),
             origin: origin.clone(),
+            password: password.clone(),
             table: table.map(|id| id.to_string()),
             login_ms: *login_ms,
             expiry_ms,
@@ -91,7 +120,12 @@ impl Claims {
             None => Principal::anonymous(),
         };
         let principal = user.with_groups(Groups::new(&self.groups).ok()?);
-        Some(Reader { principal, origin: self.origin, login_ms: self.login_ms })
+        Some(Reader {
+            principal,
+            origin: self.origin,
+            login_ms: self.login_ms,
+            password: self.password,
+        })
     }
 
     pub fn sign(&self, key: &[u8]) -> String {
@@ -123,7 +157,12 @@ mod tests {
     use super::*;
 
     fn ann(origin: Origin) -> Reader {
-        Reader { principal: Principal::authenticated("ann").unwrap(), origin, login_ms: 0 }
+        Reader {
+            principal: Principal::authenticated("ann").unwrap(),
+            origin,
+            login_ms: 0,
+            password: None,
+        }
     }
 
     fn names(claims: &[&str]) -> BTreeSet<String> {

@@ -6,6 +6,18 @@ const FAILED: i32 = 1;
 const USAGE: i32 = 2;
 const NOT_FOUND: i32 = 8;
 
+/// The header with a new token of `member` for the catalog.
+fn table_login(node: &SharedNode) -> String {
+    let form = format!("grant_type=client_credentials&client_id=member&client_secret={PASSWORD}");
+    let form_type = "Content-Type: application/x-www-form-urlencoded\r\n";
+    let issued = node.0.request("POST /iceberg/v1/oauth/tokens", form_type, &form).json();
+    format!("Authorization: Bearer {}\r\n", issued["access_token"].as_str().unwrap())
+}
+
+fn table_status(node: &SharedNode, bearer: &str) -> u16 {
+    node.0.request("GET /iceberg/v1/namespaces/topics/tables/team.table", bearer, "").status
+}
+
 #[test]
 fn a_block_ends_each_kind_of_access_until_it_is_lifted() {
     let mut node = SharedNode::with_teams(&[]);
@@ -13,15 +25,10 @@ fn a_block_ends_each_kind_of_access_until_it_is_lifted() {
     node.expect("admin", "acl grant member all cluster", 0, "");
     assert_eq!(node.0.log_in("member", PASSWORD).status, 200);
 
-    let form = format!("grant_type=client_credentials&client_id=member&client_secret={PASSWORD}");
-    let form_type = "Content-Type: application/x-www-form-urlencoded\r\n";
-    let issued = node.0.request("POST /iceberg/v1/oauth/tokens", form_type, &form).json();
-    let bearer = format!("Authorization: Bearer {}\r\n", issued["access_token"].as_str().unwrap());
+    let bearer = table_login(&node);
     let statuses_over_http = || {
-        let table =
-            node.0.request("GET /iceberg/v1/namespaces/topics/tables/team.table", &bearer, "");
         let page = node.0.send("GET", "/topics/team.orders/records/0/1", &serde_json::Value::Null);
-        [table.status, page.status]
+        [table_status(&node, &bearer), page.status]
     };
     assert_eq!(statuses_over_http(), [200, 200]);
 
@@ -41,10 +48,32 @@ fn a_block_ends_each_kind_of_access_until_it_is_lifted() {
         node.expect("member", command, NOT_AUTHORIZED, "");
     }
     assert_eq!(statuses_over_http(), [403, 403]);
-    node.expect("admin", "apply teams.yaml --prune --dry-run", 0, "ends the block of user member");
+
+    node.expect(
+        "admin",
+        "acl revoke member --on topic:* --deny --yes",
+        FAILED,
+        "user unblock member",
+    );
+    node.expect("admin", "apply teams.yaml --prune --yes", 0, "user member stays blocked");
+    assert_eq!(statuses_over_http(), [403, 403]);
 
     node.expect("admin", "user unblock member", 0, "Unblocked user member.");
     assert_eq!(statuses_over_http(), [200, 200]);
+}
+
+#[test]
+fn a_token_for_tables_ends_with_its_user_also_if_the_name_returns() {
+    let node = SharedNode::with_teams(&[]);
+    let bearer = table_login(&node);
+    assert_eq!(table_status(&node, &bearer), 200);
+
+    node.expect("admin", "user delete member --yes", 0, "");
+    assert_eq!(table_status(&node, &bearer), 401);
+
+    std::fs::write(node.0.directory.0.join("same-password"), PASSWORD).unwrap();
+    node.expect("admin", "user create member --password-file same-password", 0, "");
+    assert_eq!(table_status(&node, &bearer), 401);
 }
 
 #[test]
