@@ -95,6 +95,7 @@ external:
   hosts: []
   domain: ""
   annotations: {}
+  # LoadBalancer needs it, unless clients must log in. 0.0.0.0/0 admits all hosts.
   loadBalancerSourceRanges: []
 
 # Serves records over HTTP at port 8082 of the Service for clients, with the authentication of Kafka's clients. It uses

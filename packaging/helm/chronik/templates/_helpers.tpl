@@ -35,6 +35,22 @@ projected:
 {{ include "chronik.name" $ }}-nodes.{{ .Release.Namespace }}.svc
 {{- end }}
 
+{{- /* The names of both Services and of the pods. The variable overrides the file, so it repeats the names of `properties`. */}}
+{{- define "chronik.allowedHosts" -}}
+{{- $name := include "chronik.name" . }}
+{{- $names := list }}
+{{- range $service := list $name (print $name "-nodes") (print "*." $name "-nodes") }}
+  {{- range $suffix := list "" ".svc" ".svc.cluster.local" }}
+    {{- $names = append $names (printf "%s.%s%s" $service $.Release.Namespace $suffix) }}
+  {{- end }}
+{{- end }}
+{{- $key := `(?m)^\s*http\.allowed\.hosts\s*[=:]` }}
+{{- range regexFindAll (print $key ".*") (.Values.properties | default "") -1 }}
+  {{- $names = append $names (regexReplaceAll $key . "" | trim) }}
+{{- end }}
+{{- compact $names | join "," }}
+{{- end }}
+
 {{- /* The schema registry uses TLS if clients do. Empty if only the listener for clients has a key store. */}}
 {{- define "chronik.registryScheme" -}}
 {{- if not (hasSuffix "SSL" (toString .Values.protocol)) }}http

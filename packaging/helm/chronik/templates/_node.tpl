@@ -102,6 +102,9 @@ spec:
         - name: KAFKA_JOURNAL_DIR
           value: {{ include "chronik.journalDir" . }}
         {{- end }}
+        # The key is not in the file, because pods of the previous release read that file too.
+        - name: KAFKA_HTTP_ALLOWED_HOSTS
+          value: {{ include "chronik.allowedHosts" . | quote }}
         - name: KAFKA_CLUSTER_SECRET
           valueFrom: { secretKeyRef: {{ include "chronik.secretReference" . }} }
         {{- range .Values.extraEnv }}

@@ -6,6 +6,11 @@
 {{- if and (eq $external.type "LoadBalancer") (not $external.hosts) (not $external.domain) }}
 {{- fail "the nodes must advertise the names of their load balancers; set external.domain or external.hosts" }}
 {{- end }}
+{{- $needsCertificates := regexMatch `(?m)^\s*(listener\.name\.external\.)?ssl\.client\.auth\s*[=:]\s*required\s*$` (.Values.properties | default "") }}
+{{- $hasLogin := or (hasPrefix "SASL" .Values.protocol) (and (eq .Values.protocol "SSL") $needsCertificates) }}
+{{- if and (eq $external.type "LoadBalancer") (not $hasLogin) (not $external.loadBalancerSourceRanges) }}
+{{- fail "anyone on the internet could read and delete all records; set protocol=SASL_SSL, or list your networks in external.loadBalancerSourceRanges (0.0.0.0/0 admits all)" }}
+{{- end }}
 {{- range $index := until (int .Values.replicaCount) }}
 {{- $pod := printf "%s-%d" (include "chronik.name" $) (add1 $index) }}
 ---
