@@ -96,6 +96,8 @@ pub(crate) fn locate(
             authorization: None,
             tokens: None,
             tls: None,
+            // The name of a broker can be an alias, which is not in `http.allowed.hosts` of its node.
+            host: Some("localhost"),
             timeout: if is_required { timeout } else { timeout.min(GUESS_TIMEOUT) },
         },
     };
@@ -155,7 +157,7 @@ fn configured(env: &Env, properties: &Properties, timeout: Duration) -> Result<H
         message: format!("TLS of the schema registry: {}", failure.message),
         ..failure.into()
     })?;
-    Ok(HttpOptions { urls, authorization, tokens: None, tls, timeout })
+    Ok(HttpOptions { urls, authorization, tokens: None, tls, host: None, timeout })
 }
 
 /// Whether the registry receives the tokens that an identity provider issues for the brokers.

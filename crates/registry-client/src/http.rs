@@ -32,6 +32,8 @@ pub struct HttpOptions {
     pub tokens: Option<Arc<Tokens>>,
     /// `None` trusts the authorities of the operating system.
     pub tls: Option<ClientTls>,
+    /// The value of the header `Host`, instead of the host of the URL.
+    pub host: Option<&'static str>,
     /// Time limit of a request to one node.
     pub timeout: Duration,
 }
@@ -50,6 +52,7 @@ impl Registry {
             services: options.urls.iter().map(service).collect::<Result<_, _>>()?,
             authorization: options.authorization.clone(),
             tokens: options.tokens.clone(),
+            host: options.host,
             current: AtomicUsize::new(0),
         };
         Ok(Self::new(&options.urls.join(","), Arc::new(http)))
@@ -60,6 +63,7 @@ struct Http {
     services: Vec<Arc<Service>>,
     authorization: Option<Secret>,
     tokens: Option<Arc<Tokens>>,
+    host: Option<&'static str>,
     /// The node that has responded last.
     current: AtomicUsize,
 }
@@ -83,9 +87,11 @@ impl Http {
             let service = Arc::clone(service);
             let request = request.clone();
             let authorization = authorization.clone();
+            let host = self.host;
             response = chronik_env::blocking(move || {
                 let mut headers = vec![("Accept", CONTENT_TYPE), ("Content-Type", CONTENT_TYPE)];
                 headers.extend(authorization.iter().map(|value| ("Authorization", value.expose())));
+                headers.extend(host.map(|host| ("Host", host)));
                 service.request(request.method, &request.target, &headers, request.body.as_deref())
             })
             .await;
@@ -116,5 +122,38 @@ impl Transport for Http {
                 attempt += 1;
             }
         })
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use std::io::{BufRead as _, BufReader, Write as _};
+    use std::net::TcpListener;
+
+    use super::*;
+
+    #[tokio::test]
+    async fn a_stated_host_replaces_that_of_the_url() {
+        let listener = TcpListener::bind("127.0.0.1:0").unwrap();
+        let url = format!("http://{}", listener.local_addr().unwrap());
+        let server = std::thread::spawn(move || {
+            let (mut stream, _) = listener.accept().unwrap();
+            let lines = BufReader::new(&stream).lines().map(|line| line.unwrap().to_lowercase());
+            let head = lines.take_while(|line| !line.is_empty());
+            let hosts = Vec::from_iter(head.filter(|line| line.starts_with("host:")));
+            stream.write_all(b"HTTP/1.1 200 OK\r\nContent-Length: 0\r\n\r\n").unwrap();
+            hosts
+        });
+
+        let http = Http {
+            services: vec![Arc::new(Service::new(&url, None, Duration::from_secs(60)).unwrap())],
+            authorization: None,
+            tokens: None,
+            host: Some("localhost"),
+            current: AtomicUsize::new(0),
+        };
+        let request = Request { method: "GET", target: "/subjects".to_owned(), body: None };
+        assert_eq!(http.send_to_any(&request).await.unwrap().0, 200);
+        assert_eq!(server.join().unwrap(), ["host: localhost"]);
     }
 }
