@@ -50,7 +50,8 @@ impl LogLevel {
 /// The filter for `level`. The Raft library logs every step of an election and a warning for every heartbeat to a
 /// stopped node, so its level is lower unless the filter names it.
 fn filter(level: &str) -> Result<EnvFilter, InvalidLevel> {
-    let level = level.trim();
+    // The parser of the library takes no blanks.
+    let level = &level.replace(char::is_whitespace, "");
     if !chronik_config_keys::is_log_filter(level) {
         return Err(InvalidLevel { level: level.to_owned() });
     }
@@ -109,7 +110,7 @@ mod tests {
 
     #[test]
     fn valid_levels_and_filters_are_accepted() {
-        for level in ["info", "WARN", "info,chronik_net=debug"] {
+        for level in ["info", "WARN", "info, chronik_net = debug"] {
             assert!(filter(level).is_ok(), "{level}");
         }
         for level in ["loud=very", "info,=,", "warning", ""] {

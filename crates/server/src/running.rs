@@ -14,14 +14,8 @@ use tokio::{
     task::JoinHandle,
 };
 
-#[cfg(feature = "cli")]
 use crate::{
     access::AdminAccess,
-    connect,
-    node_client::NodeHandle,
-    proxy::{self, RunningProxy},
-};
-use crate::{
     console,
     http::{self, Admin},
     iceberg,
@@ -33,6 +27,12 @@ use crate::{
     quorum_discovery,
     readiness::Readiness,
     registry::{Prepared, RunningRegistry},
+};
+#[cfg(feature = "cli")]
+use crate::{
+    connect,
+    node_client::NodeHandle,
+    proxy::{self, RunningProxy},
 };
 
 /// Error of a node start.
