@@ -345,7 +345,7 @@ fn a_node_keeps_its_certificate_if_other_nodes_would_reject_the_new_one() {
     let listener = TlsListener::load(settings, Some(nodes), Arc::clone(&env.disk)).unwrap();
 
     for (store, cause) in [
-        ("server-only.pem", "does not allow"),
+        ("server-only.pem", "InvalidPurpose"),
         ("alice.pem", "not in super.users"),
         ("self-signed.pem", "UnknownIssuer"),
     ] {
