@@ -64,6 +64,7 @@ def start(node: MeasuredNode) -> None:
         "super.users": "User:ANONYMOUS;User:super user",
         "sasl.enabled.mechanisms": "OAUTHBEARER",
         "sasl.oauthbearer.jwks.endpoint.url": f"file:{keys}",
+        "sasl.oauthbearer.expected.issuer": "example",
         "sasl.oauthbearer.expected.audience": "kafka",
         "sasl.oauthbearer.groups.claim.name": "groups",
     }
