@@ -11,6 +11,7 @@ from pathlib import Path
 from clusterfaults import SETTINGS
 from harness import Node, command
 from harness.host_cluster import HostCluster
+from harness.settings import NODE_SECRET
 from syncfault import SyncFault
 
 FLOOR_BYTES = 256 << 20
@@ -259,6 +260,6 @@ ROWS = {
             "transaction.state.log.min.isr": "1",
         },
     ),
-    "expiring-certificate": Row(expiring_certificate),
+    "expiring-certificate": Row(expiring_certificate, NODE_SECRET),
     "mixed-versions": Row(mixed_versions, starts_with_previous_release=True),
 }

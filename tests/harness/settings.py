@@ -28,8 +28,8 @@ REPLICATED: dict[str, object] = {
     "transaction.state.log.min.isr": "2",
 }
 
-# The nodes of a cluster that requires logins do not start without it.
-NODE_SECRET: dict[str, object] = {"cluster.secret": "only-for-these-tests-0123456789-0123456789"}
+# The nodes of a cluster with logins or TLS do not start without it.
+NODE_SECRET: dict[str, str] = {"cluster.secret": "only-for-these-tests-0123456789-0123456789"}
 
 # The cluster replaces a killed leader soon.
 SHORT_SESSIONS: dict[str, object] = {"broker.session.timeout.ms": "3000", "broker.heartbeat.interval.ms": "500"}
