@@ -120,8 +120,11 @@ fn a_source_with_acls_is_not_copied_into_an_open_cluster_by_default() {
     let (source, local) = add_source("open-copy", local);
     source.run("topic create salaries && chronik acl grant ann read topic:salaries");
 
-    let refused = local.shell("chronik mirror create old --from source --yes");
-    assert!(refused.code != 0 && refused.text.contains("no authorizer"), "{}", refused.text);
+    for options in ["", "--no-check"] {
+        let refused =
+            local.shell(&format!("chronik mirror create old --from source --yes {options}"));
+        assert!(refused.code != 0 && refused.text.contains("no authorizer"), "{}", refused.text);
+    }
     assert!(!local.run("mirror list").contains("old"));
     local.run("mirror create old --from source --no-acls --yes");
 }

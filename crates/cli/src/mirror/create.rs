@@ -1,10 +1,11 @@
 //! `chronik mirror create`.
 
+use chronik_admin::acls;
 use chronik_admin::mirrors::{
     self, Action, Mirror, Selection,
     check::{Connected, Level, Plan, listed, run as run_check, selected},
 };
-use chronik_client::{Client, Rejection, Topics};
+use chronik_client::{Client, Options, Rejection, Topics};
 use chronik_types::ErrorCode;
 use clap::Args;
 use futures_util::future::try_join_all;
@@ -16,6 +17,7 @@ use super::{
 };
 use crate::{
     context::Context,
+    exit::Exit,
     failure::{Failure, Result},
     output::write_error,
     table,
@@ -55,6 +57,10 @@ pub(super) async fn run(context: &Context, args: &CreateArgs) -> Result<()> {
         return Err(Rejection::from(ErrorCode::DuplicateResource)
             .about(format!("mirror {name}"))
             .into());
+    }
+
+    if args.no_check && !copy.no_acls {
+        refuse_open_copies(context, &client, &options).await?;
     }
 
     let mut conflicts = Vec::new();
@@ -162,4 +168,30 @@ pub(super) async fn validate_everywhere(
     let validate = async |id| mirrors::validate(&client.broker(id).await?, name, action).await;
     try_join_all(brokers.iter().map(|broker| validate(broker.id))).await?;
     Ok(())
+}
+
+/// `--no-check` accepts a copy that is incomplete, but not one that opens protected topics to all clients.
+async fn refuse_open_copies(context: &Context, local: &Client, source: &Options) -> Result<()> {
+    let is_disabled =
+        |error: &chronik_admin::Error| error.code() == Some(ErrorCode::SecurityDisabled);
+    if !acls::read(local).await.is_err_and(|error| is_disabled(&error)) {
+        return Ok(());
+    }
+
+    let source = source::connect(context, source).await?;
+    let is_protected = match acls::read(&source).await {
+        Ok(entries) => !entries.is_empty(),
+        Err(chronik_admin::Error::Unsupported { .. }) => false,
+        Err(error) if is_disabled(&error) => false,
+        Err(error) if error.code() == Some(ErrorCode::ClusterAuthorizationFailed) => true,
+        Err(error) => return Err(error.into()),
+    };
+    if !is_protected {
+        return Ok(());
+    }
+    Err(Failure::new(
+        Exit::ConditionNotMet,
+        "the source has ACLs, but this cluster has no authorizer",
+    )
+    .help("Set authorizer.class.name on all nodes. If the copies may be open, pass --no-acls."))
 }
