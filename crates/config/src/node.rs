@@ -9,7 +9,7 @@ mod endpoint;
 mod exposures;
 mod http_address;
 mod http_proxy;
-mod identity_provider;
+pub(crate) mod identity_provider;
 mod java_extensions;
 mod listener_security;
 mod listeners;

@@ -159,6 +159,7 @@ fn the_url_of_the_keys_is_shown_without_credentials() {
 
         let exposure = config.exposures.iter().find(|found| found.kind == "open_token_keys");
         assert!(!exposure.unwrap().text.contains("hunter2"));
+        assert!(!format!("{:?}", rows(&config)).contains("hunter2"));
     }
 }
 
