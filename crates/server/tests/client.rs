@@ -226,7 +226,10 @@ fn a_share_consumer_follows_leaders_and_receives_no_confirmed_record_again() {
             ShareConsumer::join(&client, "g", vec!["t".to_owned()], options).await.unwrap();
         let (mut received, mut confirmed) = (BTreeSet::new(), BTreeSet::new());
         for round in 0.. {
-            let deliveries = consumer.next().await.unwrap();
+            let next = tokio::time::timeout(crate::wait::TIMEOUT, consumer.next()).await;
+            let stalled =
+                |_| panic!("no delivery in round {round}, after {} records", received.len());
+            let deliveries = next.unwrap_or_else(stalled).unwrap();
             let values =
                 Vec::from_iter(deliveries.iter().map(|one| one.consumed.record.value.clone()));
             assert!(!values.iter().any(|value| confirmed.contains(value)), "round {round}");

@@ -3,7 +3,8 @@
 
 use std::time::{Duration, Instant};
 
-use crate::support::{Cluster, Node, multi_threaded};
+use crate::support::{Cluster, Node, multi_threaded, on_disk};
+use chronik_env::SimDisk;
 use chronik_protocol::messages::*;
 use chronik_types::ErrorCode;
 
@@ -113,10 +114,15 @@ fn another_node_becomes_controller_when_the_controller_stops() {
 
 #[test]
 fn stopping_nodes_do_not_wait_for_each_other() {
-    // The time limit for transferring leaderships is 5 s.
-    let prompt = Duration::from_secs(4);
+    // A node that waits in vain takes at least the time limit for transferring leaderships.
+    let prompt = Duration::from_secs(5);
+    // A stop has many syncs, which take seconds on a disk that other tests use.
+    let start = async || {
+        let envs = (1..=3).map(|seed| on_disk(&SimDisk::new(seed)));
+        Cluster::in_envs(envs.collect(), "broker,controller", &[]).await
+    };
     multi_threaded(async {
-        let mut cluster = Cluster::start(3, &[]).await;
+        let mut cluster = start().await;
         created(cluster.node(1), "one-by-one").await;
         for id in 1..=3 {
             let begun = Instant::now();
@@ -124,7 +130,7 @@ fn stopping_nodes_do_not_wait_for_each_other() {
             assert!(begun.elapsed() < prompt, "node {id} took {:?}", begun.elapsed());
         }
         for round in 0..4 {
-            let cluster = Cluster::start(3, &[]).await;
+            let cluster = start().await;
             created(cluster.node(1), "all-at-once").await;
             let begun = Instant::now();
             cluster.stop().await;

@@ -106,7 +106,8 @@ impl Cluster {
             "journal.file.bytes=16777216".to_owned(),
         ];
         let controller = |port| format!("CONTROLLER://127.0.0.1:{port}");
-        let clients = "PLAINTEXT://127.0.0.1:0".to_owned();
+        // The port stays reserved after a stop. Otherwise a client could find the cluster of another test there.
+        let clients = format!("PLAINTEXT://127.0.0.1:{}", free_port());
         lines.push(match self.controller_ports.get(&id) {
             Some(port) if roles == "controller" => format!("listeners={}", controller(*port)),
             Some(port) => format!("listeners={clients},{}", controller(*port)),
