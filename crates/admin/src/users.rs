@@ -120,19 +120,21 @@ pub async fn set_password_with(
     mechanisms: &[ScramMechanism],
     iterations: NonZeroU32,
 ) -> Result<()> {
-    let upsertions = mechanisms.iter().map(|mechanism| {
+    // A cluster accepts one change of a user in each request.
+    for mechanism in mechanisms {
         let salt = base_36(&client.env().rng.bytes::<32>());
         let salted = salt_password(*mechanism, password, &salt, iterations);
-        ScramCredentialUpsertion {
+        let upsertions = vec![ScramCredentialUpsertion {
             name: user.into(),
             mechanism: mechanism.code(),
             iterations: iterations.get().cast_signed(),
             salt: salt.into(),
             salted_password: salted.into(),
-        }
-    });
-    let upsertions = upsertions.collect();
-    alter(client, AlterUserScramCredentialsRequest { upsertions, ..Default::default() }).await
+        }];
+        alter(client, AlterUserScramCredentialsRequest { upsertions, ..Default::default() })
+            .await?;
+    }
+    Ok(())
 }
 
 /// Deletes the passwords of a user, who is then disconnected.
@@ -140,12 +142,12 @@ pub async fn set_password_with(
 /// # Errors
 /// See [`chronik_client::Error`].
 pub async fn delete(client: &Client, user: &str, mechanisms: &[ScramMechanism]) -> Result<()> {
-    let deletion = |mechanism: &ScramMechanism| ScramCredentialDeletion {
-        name: user.into(),
-        mechanism: mechanism.code(),
-    };
-    let deletions = mechanisms.iter().map(deletion).collect();
-    alter(client, AlterUserScramCredentialsRequest { deletions, ..Default::default() }).await
+    for mechanism in mechanisms {
+        let deletions =
+            vec![ScramCredentialDeletion { name: user.into(), mechanism: mechanism.code() }];
+        alter(client, AlterUserScramCredentialsRequest { deletions, ..Default::default() }).await?;
+    }
+    Ok(())
 }
 
 async fn alter(client: &Client, request: AlterUserScramCredentialsRequest<'_>) -> Result<()> {
