@@ -36,6 +36,10 @@ CASES = {
     "only_cluster": (failing("chronik", 9644), {2: [("ChronikNotScraped", "chronik")]}),
     "second_cluster_by_port": (scraped("chronik") | failing("kafka", 9644), {2: [("ChronikNotScraped", "kafka")]}),
     "second_cluster_by_name": (scraped("a") | failing("chronik-b", 443), {2: [("ChronikNotScraped", "chronik-b")]}),
+    "no_login": (
+        scraped("chronik") | {'chronik_hidden_series{job="chronik",instance="node:9644"}': f"7x{HOURS}"},
+        {2: [("ChronikSeriesHidden", "chronik")]},
+    ),
     "long_outage": (
         scraped("chronik", hours=1),
         {3: [("ChronikUnreachable", "chronik")], HOURS: [("ChronikNotScraped", "chronik")]},

@@ -62,6 +62,13 @@ def render(values="", *options, chart=CHART):
         ("rackLabel: zone", '"serviceAccountName": "kafka"'),
         ("rackLabel: zone", "replica.selector.class=org.apache.kafka.common.replica.RackAwareReplicaSelector"),
         ("{serviceMonitor: {enabled: true}, prometheusRule: {enabled: true}}", '"alert": "ChronikUnreachable"'),
+        ("{serviceMonitor: {enabled: true, caSecret: ca}, protocol: SSL}", '"scheme": "https"'),
+        ("{serviceMonitor: {enabled: true, caSecret: ca}, protocol: SSL}", '"serverName": "kafka.default.svc"'),
+        (
+            "{serviceMonitor: {enabled: true}, protocol: SSL, properties: 'admin.listener=http://:9644'}",
+            '"scheme": "http"',
+        ),
+        ("{serviceMonitor: {enabled: true, loginSecret: me}, protocol: SASL_PLAINTEXT}", '"password", "name": "me"'),
         ("existingSecret: own", '{"key": "secret", "name": "own"}'),
         ("setup: {x-week: &week {retention.ms: 6.048e+08}, topics: [{name: a, config: *week}]}", "604800000"),
         (
@@ -91,6 +98,8 @@ def test_a_value_has_its_effect(values, expected):
         ("{external: {type: LoadBalancer, domain: a.example}, protocol: SSL}", "loadBalancerSourceRanges"),
         ("setup: {topics: [{name: a, partitons: 1}]}", "partitons"),
         ("setup: {acls: [{user: a, operations: [read]}]}", "resource"),
+        ("{serviceMonitor: {enabled: true}, protocol: SSL}", "caSecret"),
+        ("{serviceMonitor: {enabled: true, caSecret: ca}, protocol: SASL_SSL}", "loginSecret"),
         ("{clusterSecret: a, existingSecret: b}", "either"),
         (f"clusterSecret: short,{SECRET}", "32 characters"),
     ],

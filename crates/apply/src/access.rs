@@ -95,8 +95,28 @@ fn read_acl(acl: &WantedAcl) -> Result<Vec<Acl>, String> {
     Ok(grant.entries())
 }
 
+/// Rejects a file whose roles name a user that it deletes. The next run would restore the membership, and a later user
+/// of that name would inherit it.
+fn check_no_member(file: &WantedFile, roles: &Roles, deleted: &str) -> Result<()> {
+    let member = format!("{USER_TYPE}{deleted}");
+    let has_member = |role: &&str| roles.members(role).contains(&member.as_str());
+    let Some(role) = roles.names().into_iter().find(has_member) else { return Ok(()) };
+
+    let delete = command(&["user", "delete", deleted]);
+    let reason = format!(
+        "--prune would delete its member {deleted}; remove the member too, or run `{delete}` first if it logs in \
+         without a password"
+    );
+    Err(file.invalid(format!("role {role}"), reason))
+}
+
 impl Planner<'_> {
-    pub(super) async fn users(&mut self, wanted: &[User]) -> Result<()> {
+    pub(super) async fn users(
+        &mut self,
+        file: &WantedFile,
+        wanted: &[User],
+        roles: &Roles,
+    ) -> Result<()> {
         let mut existing = users::read(self.client).await?;
         let own = self.connection.security.login.clone();
         for user in wanted {
@@ -147,6 +167,7 @@ impl Planner<'_> {
             self.keep_own_login(&format!("user {name}"));
         }
         for (name, mechanisms) in existing {
+            check_no_member(file, roles, &name)?;
             self.add(Change::new(
                 Kind::Delete,
                 format!("user {name}"),

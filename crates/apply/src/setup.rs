@@ -120,7 +120,7 @@ impl Setup {
             planner.rights(acls, roles).await?;
         }
         if file.users.is_some() {
-            planner.users(users).await?;
+            planner.users(file, users, roles).await?;
         }
         // A connector starts at once, so its topics and its user come first.
         if file.connectors.is_some() {

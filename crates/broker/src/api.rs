@@ -6,6 +6,7 @@ pub(crate) mod cluster;
 pub(crate) mod configs;
 pub(crate) mod features;
 pub(crate) mod groups;
+mod lockouts;
 pub(crate) mod producers;
 pub(crate) mod quotas;
 pub(crate) mod records;

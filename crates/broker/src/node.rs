@@ -7,6 +7,7 @@
 //!
 //! **Not here:** the start (`start`).
 
+mod access_recovery;
 pub(crate) mod background;
 pub(crate) mod broker_lifecycle;
 mod connect;

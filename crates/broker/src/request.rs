@@ -1,6 +1,6 @@
 //! Path of a request: from the connection to its handler, and errors back to Kafka's codes.
 
-mod audit;
+pub(crate) mod audit;
 pub(crate) mod callers;
 pub(crate) mod client_relay;
 pub(crate) mod connection_dispatcher;

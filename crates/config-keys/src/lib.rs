@@ -42,7 +42,7 @@ pub use topic_config::{
     CleanupPolicy, CrossRackReplication, InvalidTopicConfig, SubjectNameStrategy, TimestampType,
     TopicCompression, TopicConfig, WriteCaching, validate_topic_config, validate_topic_configs,
 };
-pub use types::{Check, ConfigKey, ConfigType, DynamicScope, Synonym};
+pub use types::{Check, ConfigKey, ConfigType, DynamicScope, Synonym, without_credentials};
 pub use validate::{
     InvalidValue, Value, address_counts, append_to_list, split_list, subtract_from_list,
 };

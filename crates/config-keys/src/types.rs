@@ -166,4 +166,24 @@ impl ConfigKey {
     pub fn is_sensitive(&self) -> bool {
         self.config_type == ConfigType::Password
     }
+
+    /// A value as tools and logs may show it; `None` for a secret.
+    #[must_use]
+    pub fn shown(&self, value: &str) -> Option<String> {
+        match self.name {
+            _ if self.is_sensitive() => None,
+            "sasl.oauthbearer.jwks.endpoint.url" => Some(without_credentials(value)),
+            _ => Some(value.to_owned()),
+        }
+    }
+}
+
+/// A URL without its login and its query.
+#[must_use]
+pub fn without_credentials(url: &str) -> String {
+    let Some((scheme, rest)) = url.split_once("://") else { return url.to_owned() };
+    // A password can have unescaped slashes and question marks, so the last @ ends it.
+    let address = rest.rsplit_once('@').map_or(rest, |(_, address)| address);
+    let address = address.split_once('?').map_or(address, |(address, _)| address);
+    format!("{scheme}://{address}")
 }

@@ -69,6 +69,26 @@ impl ConnectionLimits {
     }
 }
 
+impl ConnectionLimits {
+    /// The keys of all limits.
+    pub const KEYS: [&str; 4] = [
+        "max.connections",
+        "max.connection.creation.rate",
+        "max.connections.per.ip",
+        "max.connections.per.ip.overrides",
+    ];
+
+    /// Whether a client with this address can ever connect to this listener.
+    #[must_use]
+    pub fn admit(&self, listener: &str, address: IpAddr) -> bool {
+        let accepts = |limits: &AcceptLimits| limits.connections > 0 && limits.rate > 0.0;
+        let mut overrides = self.addresses.overrides.iter();
+        let own = overrides.find(|(known, _)| known.to_canonical() == address.to_canonical());
+        let of_address = own.map_or(self.addresses.each, |(_, limit)| *limit);
+        accepts(&self.broker) && self.listeners.get(listener).is_none_or(accepts) && of_address > 0
+    }
+}
+
 impl NodeConfig {
     /// The limits of connections without the dynamic configuration.
     #[must_use]

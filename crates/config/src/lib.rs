@@ -38,9 +38,9 @@ pub use image::DataDirectory;
 pub use node::{
     AdminListener, AdminUsers, AllowedHosts, Authorizer, ClientAuth, Cluster, Concurrency,
     ConsoleMode, Exposure, Groups, HostPort, HttpAddress, HttpProxy, IdentityProvider, Journal,
-    Listener, LogFormat, Memory, Network, NodeAuthentication, NodeConfig, OidcClient, Quorum,
-    RegistryListener, Roles, Sasl, SetupFile, Store, Tier, Tls, TlsVersions, Voter, ZooKeeper,
-    parse, warning_of_unused_keys,
+    Listener, LogFormat, Memory, MetricsLogin, Network, NodeAuthentication, NodeConfig, OidcClient,
+    Quorum, RegistryListener, Roles, Sasl, SetupFile, Store, Tier, Tls, TlsVersions, Voter,
+    ZooKeeper, parse, warning_of_unused_keys,
 };
 pub use show::{Row, rows};
 pub use sources::{ConfigFile, Machine, Sources, UnreadableConfig};

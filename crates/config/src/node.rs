@@ -33,7 +33,7 @@ use chronik_env::net::ListenOptions;
 use chronik_security::{jaas, quota::Windows};
 use chronik_types::{BrokerId, Secret, Uuid};
 
-pub use self::admin_listener::{AdminListener, AdminUsers};
+pub use self::admin_listener::{AdminListener, AdminUsers, MetricsLogin};
 pub use self::allowed_hosts::AllowedHosts;
 pub use self::cluster::{Cluster, Quorum, Roles, Voter};
 pub use self::console::{ConsoleMode, OidcClient};
@@ -98,6 +98,8 @@ pub struct NodeConfig {
     pub authorizer: Option<Authorizer>,
     /// `bootstrap.scram.credentials`.
     pub bootstrap_users: Vec<BootstrapUser>,
+    /// `access.recovery.enable`.
+    pub recovers_access: bool,
     /// `setup.file`.
     pub setup_file: Option<SetupFile>,
     /// Memory limits.
@@ -317,6 +319,7 @@ pub fn parse(sources: &Sources) -> Result<NodeConfig, Vec<ConfigError>> {
         registry_listener.as_ref().map(|registry| &registry.address),
         http_proxy.as_ref().map(|proxy| &proxy.address),
     ];
+    listener_security::check_client_certificates(&mut values, &listeners.all, http_addresses);
     let allowed_hosts =
         allowed_hosts::resolve(&mut values, &listeners.all, http_addresses.into_iter().flatten());
     let is_secured = authorizer.is_some()
@@ -325,6 +328,7 @@ pub fn parse(sources: &Sources) -> Result<NodeConfig, Vec<ConfigError>> {
         || admin_listener.as_ref().is_some_and(|admin| admin.address.tls.is_some())
         || registry_listener.as_ref().is_some_and(|registry| registry.address.tls.is_some());
     java_extensions::reject(&mut values, is_secured);
+    listener_security::check_groups_claims(&mut values, &listeners.all);
     listener_security::check_prefixes(&mut values);
     values.notices.extend(warning_of_unused_keys(values.set_keys()));
     let exposures = exposures::find(
@@ -375,6 +379,7 @@ pub fn parse(sources: &Sources) -> Result<NodeConfig, Vec<ConfigError>> {
         authorizer,
         exposures,
         bootstrap_users,
+        recovers_access: values.flag("access.recovery.enable"),
         setup_file,
         memory: resources::memory(&mut values, memory_bytes, cores),
         journal: resources::journal(&mut values, sources.machine.disk_bytes),
@@ -412,13 +417,20 @@ pub fn parse(sources: &Sources) -> Result<NodeConfig, Vec<ConfigError>> {
     if errors.is_empty() { Ok(NodeConfig { settings, ..config }) } else { Err(errors) }
 }
 
-/// The keys that are set, and the derived values that the controller reads from this layer.
+/// The keys that are set, and the derived values that the controller and the tools read from this layer.
 fn static_configs(settings: &BTreeMap<String, Setting>, values: &Values<'_>) -> ConfigMap {
     let set = settings.iter().map(|(key, setting)| (key.as_str(), &setting.value));
     let derived = [SESSION_TIMEOUT, tier::URL, tier::ENABLE]
         .into_iter()
         .filter_map(|key| Some((key, values.derived.get(key)?)));
-    set.chain(derived).map(|(key, value)| (key.to_owned(), value.clone())).collect()
+    let inherited_tls = [admin_listener::KEY, registry_listener::KEY, http_proxy::KEY]
+        .into_iter()
+        .filter(|key| values.is_set(key))
+        .filter_map(|key| Some((key, values.derived.get(key)?)));
+    set.chain(derived)
+        .chain(inherited_tls)
+        .map(|(key, value)| (key.to_owned(), value.clone()))
+        .collect()
 }
 
 /// The sections of the JAAS file.

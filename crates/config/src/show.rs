@@ -35,7 +35,7 @@ pub fn rows(config: &NodeConfig) -> Vec<Row> {
             let value = derived.cloned().or(effective.value);
             let value = match key.name {
                 identity_provider::URL => {
-                    value.as_deref().map(identity_provider::without_credentials)
+                    value.as_deref().map(chronik_config_keys::without_credentials)
                 }
                 _ => value,
             };

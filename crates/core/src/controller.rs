@@ -182,7 +182,7 @@ impl ControllerRuntime {
         }
     }
 
-    /// Activates the controller with the committed image. In a new cluster it sets the cluster ID.
+    /// Activates the controller with the committed image. It sets the ID of a new cluster, and the first users.
     fn activate(&mut self, leadership: Leadership) {
         if self.logged_epoch != Some(leadership.epoch) {
             self.logged_epoch = Some(leadership.epoch);
@@ -190,33 +190,30 @@ impl ControllerRuntime {
         }
         let image = self.metadata.image();
         let is_new_cluster = image.cluster_id().is_none();
+        let needs_users = !self.bootstrap_users.is_empty() && !image.has_had_scram_users();
+        if !needs_users
+            && !self.bootstrap_users.is_empty()
+            && image.scram_credentials().next().is_none()
+        {
+            tracing::warn!(
+                "bootstrap.scram.credentials does not apply, because the users of this cluster were deleted; \
+                 access.recovery.enable=true applies it"
+            );
+        }
+
         self.controller.activate(self.env.clock.monotonic(), term(leadership.epoch), image);
         if let Some(previous) = self.metadata.take_previous_leader(leadership.epoch) {
             self.controller.set_previous_leader(previous.leader, previous.last_contact);
         }
-        if is_new_cluster {
+        if is_new_cluster || needs_users {
             let bootstrap = Bootstrap {
                 cluster_id: self.cluster_id,
                 features: initial_features(),
-                users: self.bootstrap_users.iter().map(|user| self.credential(user)).collect(),
+                users: scram_changes(&self.env, &self.bootstrap_users),
                 unknown_user_key: self.env.rng.bytes::<32>().to_vec(),
             };
             // The responses to later requests depend on this batch, so its own response is not needed.
             let _ = self.controller.handle(&self.context(), Request::Bootstrap(bootstrap));
-        }
-    }
-
-    /// The record of a configured user, with a random salt.
-    fn credential(&self, user: &BootstrapUser) -> ScramChange {
-        let BootstrapUser { name, mechanism, password, iterations } = user;
-        let salt = base_36(&self.env.rng.bytes::<32>());
-        let salted_password = salt_password(*mechanism, password, &salt, *iterations);
-        let iterations = i32::try_from(iterations.get()).unwrap_or(i32::MAX);
-        let credential = ScramCredential::new(*mechanism, salt, iterations, &salted_password);
-        ScramChange {
-            user: name.clone(),
-            mechanism: mechanism.code(),
-            credential: Some(credential),
         }
     }
 
@@ -233,6 +230,23 @@ impl ControllerRuntime {
             has_changed
         });
     }
+}
+
+/// The credentials of configured users, with random salts.
+#[must_use]
+pub fn scram_changes(env: &Env, users: &[BootstrapUser]) -> Vec<ScramChange> {
+    let change = |BootstrapUser { name, mechanism, password, iterations }: &BootstrapUser| {
+        let salt = base_36(&env.rng.bytes::<32>());
+        let salted_password = salt_password(*mechanism, password, &salt, *iterations);
+        let iterations = i32::try_from(iterations.get()).unwrap_or(i32::MAX);
+        let credential = ScramCredential::new(*mechanism, salt, iterations, &salted_password);
+        ScramChange {
+            user: name.clone(),
+            mechanism: mechanism.code(),
+            credential: Some(credential),
+        }
+    };
+    users.iter().map(change).collect()
 }
 
 fn term(epoch: LeaderEpoch) -> u64 {

@@ -43,6 +43,8 @@ kinds! {
          If the source is lost, run `chronik mirror failover`.";
     Credentials: "credentials", "Pass the login and the certificates again with `chronik mirror alter --from`.";
     Denied: "denied", "Give the user of the mirror this right in the source; `chronik mirror check` lists the rights.";
+    Unprotected: "unprotected",
+        "Set authorizer.class.name on all nodes. If the copies may be open, run `chronik mirror alter --no-acls`.";
     Conflict: "conflict", "Delete the local topic, or leave it out with `chronik mirror alter --exclude`.";
     NotCreated: "not_created",
         "Remove the cause in this cluster or in the source, or leave a topic out with `chronik mirror alter --exclude`.";

@@ -40,7 +40,7 @@ impl Listener {
     ) -> Result<Self, BindError> {
         let load = |tls| {
             let (nodes, disk) = (options.nodes.clone(), Arc::clone(&env.disk));
-            TlsListener::load(Arc::clone(tls), nodes, disk).map(Arc::new)
+            TlsListener::load(Arc::clone(tls), &options.advertised_host, nodes, disk).map(Arc::new)
         };
         let tls = options.tls.as_ref().map(load).transpose();
         let tls = tls.map_err(|error| BindError::tls(options, error))?;

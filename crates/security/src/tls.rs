@@ -11,7 +11,7 @@ mod weakness;
 
 pub use keys::{InvalidKey, OwnKeys};
 pub use messages::describe;
-pub use trust::{NoTrustedCertificates, Peer, Trust};
+pub use trust::{NoTrustedCertificates, Peer, Trust, names_host};
 pub use verifier::{Expected, PrincipalCheck, Verifier};
 pub use weakness::Weakness;
 

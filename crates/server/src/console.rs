@@ -159,7 +159,7 @@ pub(crate) async fn run(global: &Global, args: &ConsoleArgs) -> Result<(), Failu
     let host = Ipv4Addr::LOCALHOST.to_string();
     let address = HttpAddress { key: "--port", host, port: args.port, tls: None };
     let listener =
-        HttpListener::bind(&cluster.env, &address, &[]).await.map_err(|error| match error {
+        HttpListener::bind(&cluster.env, &address, None).await.map_err(|error| match error {
             HttpListenerError::Bind { address, error, .. } => {
                 Failure::other(format!("{address}: {error}; `--port 0` selects a free port"))
             }

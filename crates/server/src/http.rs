@@ -5,7 +5,7 @@
 //! | `GET /livez` | 200 while the process runs |
 //! | `GET /readyz` | 200 while the node accepts requests, otherwise 503 |
 //! | `GET /readyz?in_sync` | the same, after its replicas have caught up once |
-//! | `GET /metrics` | metrics for Prometheus, in the format that `Accept` selects; 404 with `admin.metrics.enable=false`; 401 or 403 with `admin.metrics.login.enable` |
+//! | `GET /metrics` | metrics for Prometheus, in the format that `Accept` selects; 404 with `admin.metrics.enable=false`; see `metrics_access` |
 //! | `GET /loglevel`, `PUT /loglevel` with the level as body | the current level |
 //! | `POST /flush` | 200 when all records are in segment files |
 //! | `/iceberg/…` | the catalog and the files of tables; see `iceberg` |
@@ -13,26 +13,24 @@
 //!
 //! `access` specifies who can use them. The default address is the loopback interface.
 
+mod metrics_access;
 mod metrics_format;
 
-use std::{
-    net::IpAddr,
-    sync::{Arc, OnceLock},
-};
+use std::sync::{Arc, OnceLock};
 
 use axum::{
     Extension, Router,
     extract::{DefaultBodyLimit, RawQuery, Request, State},
     http::{
         HeaderMap, StatusCode,
-        header::{ACCEPT, AUTHORIZATION, CONTENT_TYPE, VARY, WWW_AUTHENTICATE},
+        header::{ACCEPT, CONTENT_TYPE, VARY},
     },
     middleware::{Next, from_fn_with_state},
     response::{IntoResponse, Response},
     routing::{get, post},
 };
 use chronik_broker::{HttpLogins, Node};
-use chronik_config::AdminUsers;
+use chronik_config::{AdminUsers, MetricsLogin};
 use chronik_security::{ClientAddress, Principal};
 use prometheus_client::encoding::text;
 use tokio::sync::RwLock;
@@ -56,14 +54,15 @@ pub(crate) struct Admin {
     pub readiness: Readiness,
     pub level: LogLevel,
     pub serves_metrics: bool,
-    /// With `admin.metrics.login.enable`; set when the node has started.
-    pub metrics_logins: Option<Arc<OnceLock<HttpLogins>>>,
+    pub metrics_login: MetricsLogin,
+    /// Set when the node has started, if metrics need a login.
+    pub metrics_logins: Arc<OnceLock<HttpLogins>>,
 }
 
 /// Serves the routes to those whom `access` accepts.
 pub(crate) fn service(routes: Router, access: AdminAccess, connections_max: usize) -> Service {
     let routes = routes.layer(from_fn_with_state(Arc::new(access), access::check));
-    Service { routes, connections_max, has_streams: true }
+    Service { routes, connections_max, has_streams: true, probes: &["/livez", "/readyz"] }
 }
 
 /// The routes of a node.
@@ -125,44 +124,6 @@ fn not_now() -> Response {
     (StatusCode::SERVICE_UNAVAILABLE, format!("{NOT_RUNNING}\n")).into_response()
 }
 
-/// The response for a client that may not read the metrics.
-async fn refuse_metrics(
-    logins: Option<&HttpLogins>,
-    peer: &Peer,
-    address: IpAddr,
-    headers: &HeaderMap,
-) -> Option<Response> {
-    let Some(logins) = logins else { return Some(not_now()) };
-    let principal = match headers.get(AUTHORIZATION).filter(|_| logins.has_users()) {
-        Some(header) => match logins.log_in(header.as_bytes(), address).await {
-            Ok(login) => Some(login.principal),
-            Err(error) if error.is_temporary() => {
-                return Some(
-                    (StatusCode::SERVICE_UNAVAILABLE, format!("{error}\n")).into_response(),
-                );
-            }
-            Err(error) => {
-                if let Some(cause) = error.public_cause() {
-                    let challenge = [(WWW_AUTHENTICATE, r#"Bearer error="invalid_token""#)];
-                    let refusal = (StatusCode::UNAUTHORIZED, challenge, format!("{cause}\n"));
-                    return Some(refusal.into_response());
-                }
-                None
-            }
-        },
-        None => peer.certificate().cloned(),
-    };
-    let Some(principal) = principal else {
-        let challenge = [(WWW_AUTHENTICATE, r#"Basic realm="metrics", charset="UTF-8""#)];
-        let text =
-            "send the name and password of a user of this cluster (Basic), or a token (Bearer)\n";
-        return Some((StatusCode::UNAUTHORIZED, challenge, text).into_response());
-    };
-    let text = "the user may not describe the cluster; `chronik acl grant USER describe cluster` allows it\n";
-    let is_allowed = logins.may_describe_cluster(&principal, address);
-    (!is_allowed).then(|| (StatusCode::FORBIDDEN, text).into_response())
-}
-
 async fn metrics(
     State(admin): State<Admin>,
     Extension(peer): Extension<Arc<Peer>>,
@@ -172,11 +133,10 @@ async fn metrics(
     if !admin.serves_metrics {
         return (StatusCode::NOT_FOUND, "disabled by admin.metrics.enable\n").into_response();
     }
-    if let Some(logins) = &admin.metrics_logins
-        && let Some(refusal) = refuse_metrics(logins.get(), &peer, address, &headers).await
-    {
-        return refusal;
-    }
+    let shown = match metrics_access::decide(&admin, &peer, address, &headers).await {
+        Ok(shown) => shown,
+        Err(refusal) => return *refusal,
+    };
     let (registry, measured) = match &*admin.node.read().await {
         Some(node) => (node.registry(), node.measure()),
         None => return not_now(),
@@ -189,7 +149,7 @@ async fn metrics(
     let encoded = chronik_env::blocking(move || {
         let mut body = String::new();
         text::encode(&mut body, &registry.lock())?;
-        Ok::<_, std::fmt::Error>(format.convert(body))
+        Ok::<_, std::fmt::Error>(format.convert(shown.select(&body)))
     });
     match encoded.await {
         Ok(body) => {

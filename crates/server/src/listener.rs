@@ -6,6 +6,7 @@
 //!
 //! **Invariants**
 //! - Each listener has its own threads, so that it delays neither the clients of the node nor the other listeners.
+//! - A listener with TLS answers only its [`Service::probes`] in clear text.
 //! - A connection that is not admitted within [`ADMISSION_TIMEOUT`] is closed.
 //! - No connection receives requests for longer than [`AGE_MAX`], so that a removed certificate authority takes effect.
 //!   After such a removal, the endless responses to clients with certificates end within the same time.
@@ -28,11 +29,11 @@ use axum::{
     http::{HeaderMap, StatusCode},
     response::IntoResponse as _,
 };
-use chronik_config::{HostPort, HttpAddress};
+use chronik_config::{HostPort, HttpAddress, NodeConfig};
 #[cfg(not(chronik_sim))]
 use chronik_env::net::{Keepalive, ListenOptions, configure, listen};
 use chronik_env::{Env, LogLimit};
-use chronik_net::{TlsAcceptor, TlsError};
+use chronik_net::{Certificates, TlsAcceptor, TlsError};
 use chronik_security::{ClientAddress, acl::Host, tls::describe};
 use futures_util::future::{BoxFuture, Either};
 use hyper::{
@@ -77,6 +78,8 @@ const KEEPALIVE: Keepalive = Keepalive {
 };
 /// Size limit of the first line and the headers of a request.
 const HEAD_BYTES_MAX: usize = 128 << 10;
+/// The first byte of a TLS handshake.
+const TLS_HANDSHAKE: u8 = 22;
 
 /// An HTTP listener cannot be started.
 #[derive(Debug, thiserror::Error)]
@@ -121,6 +124,16 @@ pub(crate) struct Service {
     pub connections_max: usize,
     /// Whether responses can be endless, as the live data of the console.
     pub has_streams: bool,
+    /// The paths that need no TLS. A probe cannot know the scheme of each node while a cluster changes it.
+    pub probes: &'static [&'static str],
+}
+
+/// The requests that a connection may send.
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum Requests {
+    All,
+    /// The client of a listener with TLS has sent clear text.
+    OneProbe,
 }
 
 /// A listener on its own threads. It stops when this value is dropped.
@@ -135,11 +148,11 @@ impl Serving {
 }
 
 impl HttpListener {
-    /// Loads the stores and binds the address. `proxies` may name the clients of their requests.
+    /// Loads the stores and binds the address. A listener outside of a `node` has neither TLS nor trusted proxies.
     pub async fn bind(
         env: &Env,
         address: &HttpAddress,
-        proxies: &[Host],
+        node: Option<&NodeConfig>,
     ) -> Result<Self, HttpListenerError> {
         let HttpAddress { key, ref host, port, ref tls } = *address;
         let bound = bind(host, port).await.and_then(|socket| Ok((socket.local_addr()?, socket)));
@@ -149,16 +162,24 @@ impl HttpListener {
             error,
         })?;
 
-        let tls = tls.clone().map(|tls| TlsAcceptor::load(tls, Arc::clone(&env.disk)));
+        let advertised = node.map_or(host.as_str(), |config| advertised_host(config, address));
+        let tls = tls.clone().map(|tls| TlsAcceptor::load(tls, advertised, Arc::clone(&env.disk)));
         let tls = tls.transpose().map_err(|error| HttpListenerError::Tls { key, error })?;
         Ok(Self {
             env: env.clone(),
             key,
             socket,
             tls,
-            proxies: proxies.to_vec(),
+            proxies: node.map(|config| config.trusted_proxies.clone()).unwrap_or_default(),
             port: local.port(),
         })
+    }
+
+    /// Lets the node report the faults of the certificates.
+    pub fn add_to(&self, certificates: &mut Certificates) {
+        if let Some(tls) = &self.tls {
+            certificates.add(self.key, tls);
+        }
     }
 
     /// Handles requests on new threads with this name.
@@ -249,8 +270,14 @@ async fn bind(host: &str, port: u16) -> io::Result<net::TcpListener> {
     TcpListener::bind((host, port)).await?.into_std()
 }
 
+/// The host at which clients reach a listener.
+pub(crate) fn advertised_host<'c>(config: &'c NodeConfig, address: &'c HttpAddress) -> &'c str {
+    let advertised = config.listeners.first().filter(|_| is_wildcard(&address.host));
+    advertised.map_or(&address.host, |listener| &listener.advertised_host)
+}
+
 /// Whether the host means all interfaces.
-pub(crate) fn is_wildcard(host: &str) -> bool {
+fn is_wildcard(host: &str) -> bool {
     ["", "0.0.0.0", "::"].contains(&host)
 }
 
@@ -272,13 +299,20 @@ impl Context {
         #[cfg(not(chronik_sim))]
         configure(&stream, KEEPALIVE);
         let serving = async {
-            let Some(tls) = &self.tls else { return self.serve(stream, peer, stop).await };
+            let Some(tls) = &self.tls else {
+                return self.serve(stream, peer, Requests::All, stop).await;
+            };
+            let mut first = [TLS_HANDSHAKE];
+            if stream.peek(&mut first).await.is_ok() && first != [TLS_HANDSHAKE] {
+                return self.serve(stream, peer, Requests::OneProbe, stop).await;
+            }
+
             let revocation = tls.next_revocation(AGE_MAX);
             match tls.accept(stream).await {
                 Ok((stream, principal)) => {
                     let has_certificate = peer.certificate.get_or_init(|| principal).is_some();
                     tokio::select! {
-                        () = self.serve(stream, peer, stop) => {}
+                        () = self.serve(stream, peer, Requests::All, stop) => {}
                         () = revocation, if has_certificate => self.warn(peer, "an authority has left the trust store"),
                     }
                 }
@@ -302,19 +336,30 @@ impl Context {
         }
     }
 
-    async fn serve<S>(&self, stream: S, peer: &Arc<Peer>, mut stop: watch::Receiver<bool>)
-    where
+    async fn serve<S>(
+        &self,
+        stream: S,
+        peer: &Arc<Peer>,
+        requests: Requests,
+        mut stop: watch::Receiver<bool>,
+    ) where
         S: AsyncRead + AsyncWrite + Unpin,
     {
         let routes = TowerToHyperService::new(self.service.routes.clone());
         let peer = Arc::clone(peer);
         let service = service_fn(move |mut request: Request<Incoming>| {
+            let refuse = |reason: String| {
+                let refusal = (StatusCode::BAD_REQUEST, reason + "\n");
+                Either::Left(ready(Ok(refusal.into_response())))
+            };
+            if requests == Requests::OneProbe
+                && !self.service.probes.contains(&request.uri().path())
+            {
+                return refuse(format!("{} uses TLS; use https://", self.key));
+            }
             let address = match self.client_address(&peer, request.headers()) {
                 Ok(address) => address,
-                Err(error) => {
-                    let refusal = (StatusCode::BAD_REQUEST, format!("{error}\n"));
-                    return Either::Left(ready(Ok(refusal.into_response())));
-                }
+                Err(error) => return refuse(error.to_string()),
             };
             request.extensions_mut().insert(Arc::clone(&peer));
             request.extensions_mut().insert(address);
@@ -323,7 +368,7 @@ impl Context {
 
         let mut http = http1::Builder::new();
         http.timer(TokioTimer::new()).header_read_timeout(IDLE_TIMEOUT);
-        http.max_buf_size(HEAD_BYTES_MAX);
+        http.max_buf_size(HEAD_BYTES_MAX).keep_alive(requests == Requests::All);
         let mut connection = pin!(http.serve_connection(TokioIo::new(stream), service));
         tokio::select! {
             _ = &mut connection => return,

@@ -19,7 +19,7 @@ use chronik_raft::ElectionTimeouts;
 use chronik_security::key_store::{STORE_BYTES_MAX, parse_store};
 use rustls::ClientConfig;
 
-use crate::listener::is_wildcard;
+use crate::listener::advertised_host;
 
 /// Time limit for requests in flight when the node stops. Longer than produce requests take, and than the
 /// default wait time of a fetch.
@@ -68,8 +68,7 @@ pub(crate) fn console_url(config: &NodeConfig, port: Option<u16>) -> Option<Stri
 
 /// The URL of an HTTP listener that is bound to `port`.
 pub(crate) fn url(config: &NodeConfig, address: &HttpAddress, port: u16) -> String {
-    let advertised = config.listeners.first().filter(|_| is_wildcard(&address.host));
-    let host = advertised.map_or(&address.host, |listener| &listener.advertised_host).clone();
+    let host = advertised_host(config, address).to_owned();
     let scheme = if address.tls.is_some() { "https" } else { "http" };
     format!("{scheme}://{}", HostPort { host, port })
 }
@@ -127,6 +126,7 @@ fn listener(
 pub(crate) fn broker(
     config: &NodeConfig,
     server: &Server,
+    certificates: chronik_net::Certificates,
     open_files: usize,
     decompression: Arc<chronik_env::DecompressionBudget>,
 ) -> chronik_broker::Options {
@@ -151,7 +151,7 @@ pub(crate) fn broker(
         bootstrap_users: config.bootstrap_users.clone(),
         node_authentication: config.node_authentication.clone(),
         node_client: server.node_client(),
-        certificates: server.certificates(),
+        certificates,
         connection_limits: server.limits(),
         callers: server.callers(),
         controller_listeners: controllers.map(|(listener, _)| listener.name.clone()).collect(),

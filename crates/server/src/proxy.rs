@@ -88,13 +88,17 @@ impl<'c> Prepared<'c> {
             return Ok(None);
         };
 
-        let listener = HttpListener::bind(env, &settings.address, &config.trusted_proxies).await?;
+        let listener = HttpListener::bind(env, &settings.address, Some(config)).await?;
         let cluster = OwnCluster {
             node,
             listener: ClientListener::new(of_clients, bound),
             decompression: Arc::clone(decompression),
         };
         Ok(Some(Self { config, settings, listener, cluster }))
+    }
+
+    pub fn listener(&self) -> &HttpListener {
+        &self.listener
     }
 
     pub fn start(self, env: &Env, node: &Node, connections_max: usize) -> RunningProxy {
@@ -120,7 +124,7 @@ impl<'c> Prepared<'c> {
         };
 
         let routes = proxy.router().layer(from_fn_with_state(Arc::new(gate), admit));
-        let service = Service { routes, connections_max, has_streams: true };
+        let service = Service { routes, connections_max, has_streams: true, probes: &[] };
         let work = Arc::clone(&proxy).run(node.accept_proxy_callers());
         let serving = listener.start_beside("http-proxy", service, Box::pin(work));
         RunningProxy { url, proxy, serving }

@@ -67,11 +67,14 @@ impl<'c> Prepared<'c> {
     ) -> Result<Self, HttpListenerError> {
         let bound = match settings.is_default {
             true => None,
-            false => {
-                Some(HttpListener::bind(env, &settings.address, &config.trusted_proxies).await?)
-            }
+            false => Some(HttpListener::bind(env, &settings.address, Some(config)).await?),
         };
         Ok(Self { config, settings, bound })
+    }
+
+    /// The listener at a configured address.
+    pub fn listener(&self) -> Option<&HttpListener> {
+        self.bound.as_ref()
     }
 
     /// Serves the registry of the node; `None` if the default address is not available.
@@ -100,7 +103,7 @@ impl<'c> Prepared<'c> {
         };
 
         let routes = Router::new().fallback(handle).with_state(Arc::new(state));
-        let service = Service { routes, connections_max, has_streams: false };
+        let service = Service { routes, connections_max, has_streams: false, probes: &[] };
         Some(RunningRegistry { url, serving: listener.start("registry", service) })
     }
 }
@@ -125,7 +128,7 @@ async fn bind_default(
         );
         return None;
     }
-    let bound = HttpListener::bind(env, &settings.address, &config.trusted_proxies).await;
+    let bound = HttpListener::bind(env, &settings.address, Some(config)).await;
     let warn =
         |error: &_| tracing::warn!("the schema registry has no listener on this node: {error}");
     bound.inspect_err(warn).ok()

@@ -5,7 +5,7 @@
 use std::sync::{Arc, OnceLock};
 
 use chronik_broker::{Node, SchemaRegistry, Starting};
-use chronik_config::NodeConfig;
+use chronik_config::{MetricsLogin, NodeConfig};
 use chronik_env::store::{self, ObjectStore, StoreError};
 use chronik_env::{DecompressionBudget, Env};
 use chronik_net::{ListenerInfo, Server};
@@ -107,16 +107,15 @@ impl Running {
         let server = Server::bind(options::net(config, open_files), &env).await?;
         let node = Arc::new(RwLock::new(None));
         let readiness = Readiness::new(&node, config.setup_file.is_some());
-        let metrics_login =
-            config.admin_listener.as_ref().and_then(|admin| admin.metrics_login.as_ref());
-        let metrics_logins = metrics_login.map(|_| Arc::new(OnceLock::new()));
+        let metrics_logins = Arc::new(OnceLock::new());
+        let mut certificates = server.certificates();
         let decompression = DecompressionBudget::new(config.memory.decompressed_bytes);
         let (mut console_url, mut _admin, mut admin_port) = (None, None, None);
         let catalog = Arc::new(OnceLock::new());
         let connections_max = options::http_connections(open_files);
         if let (Some(admin), Some(level)) = (&config.admin_listener, level.clone()) {
-            let listener =
-                HttpListener::bind(&env, &admin.address, &config.trusted_proxies).await?;
+            let listener = HttpListener::bind(&env, &admin.address, Some(config)).await?;
+            listener.add_to(&mut certificates);
             let console = console::of_node(
                 &env,
                 config,
@@ -132,7 +131,8 @@ impl Running {
                 readiness: readiness.clone(),
                 level,
                 serves_metrics: admin.serves_metrics,
-                metrics_logins: metrics_logins.clone(),
+                metrics_login: admin.metrics_login,
+                metrics_logins: Arc::clone(&metrics_logins),
             };
             admin_port = Some(listener.port);
             let routes = http::routes(state, admin.users, console).merge(iceberg::routes(&catalog));
@@ -150,7 +150,14 @@ impl Running {
         let proxy =
             proxy::Prepared::new(&env, config, &listeners, NodeHandle::new(&node), &decompression)
                 .await?;
-        let options = options::broker(config, &server, open_files, decompression);
+        if let Some(listener) = registry.as_ref().and_then(Prepared::listener) {
+            listener.add_to(&mut certificates);
+        }
+        #[cfg(feature = "cli")]
+        if let Some(proxy) = &proxy {
+            proxy.listener().add_to(&mut certificates);
+        }
+        let options = options::broker(config, &server, certificates, open_files, decompression);
         let discovery =
             quorum_discovery::voters(env.clone(), config.cluster.quorum.bootstrap_servers.clone());
         let process = ProcessMetrics::new(&env);
@@ -191,10 +198,13 @@ impl Running {
             Some(prepared) => prepared.start(&env, &started, connections_max).await,
             None => None,
         };
-        if let Some((logins, listeners)) = metrics_logins.zip(metrics_login) {
-            logins.get_or_init(|| started.http_logins(listeners, config.concurrency.handshakes));
-        }
+        tokio::spawn(started.recover_access(config.recovers_access));
         if let Some(admin) = config.admin_listener.as_ref().filter(|_| admin_port.is_some()) {
+            if admin.metrics_login != MetricsLogin::None {
+                metrics_logins.get_or_init(|| {
+                    started.http_logins(&admin.logins, config.concurrency.handshakes)
+                });
+            }
             catalog.get_or_init(|| {
                 iceberg::Catalog::new(&started, admin, config.concurrency.handshakes)
             });

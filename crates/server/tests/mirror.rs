@@ -130,6 +130,22 @@ fn a_source_with_acls_is_not_copied_into_an_open_cluster_by_default() {
 }
 
 #[test]
+fn a_mirror_into_an_open_cluster_stops_when_the_source_gets_acls() {
+    let local = Site::start_with_short_timers("later-acls", &["authorizer.class.name="]);
+    let (source, local) = add_source("later-acls", local);
+    source.run("topic create salaries && chronik produce salaries public");
+    local.run("mirror create old --from source --yes");
+    let copied = || local.shell("chronik consume salaries --all").text;
+    wait_for_text("the first record", "public", copied);
+
+    source.run("acl grant ann read topic:salaries");
+    wait_for_text("the stop", "no authorizer", || local.shell("chronik mirror status old").text);
+    local.run("mirror alter old --no-acls --yes");
+    source.run("produce salaries accepted");
+    wait_for_text("the second record", "accepted", copied);
+}
+
+#[test]
 fn roles_follow_the_source_and_local_members_stay() {
     let (source, local) = start_pair("roles");
     source.run("topic create orders");

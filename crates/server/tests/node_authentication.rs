@@ -102,6 +102,26 @@ fn a_second_broker_on_the_same_machine_does_not_join_a_node_that_requires_logins
 }
 
 #[test]
+fn a_bad_renewal_of_an_http_listener_is_a_problem_too() {
+    let mut cluster = Cluster::new("http-renewal", 1, &[]);
+    let store = cluster.directory.0.join("registry.pem");
+    std::fs::copy(format!("{STORES}/server.pem"), &store).unwrap();
+    let key = format!("listener.name.registry.ssl.keystore.location={}", store.display());
+    cluster.start_node(
+        1,
+        &["min.insync.replicas=1", "schema.registry.listener=https://127.0.0.1:0", &key],
+    );
+    cluster.wait_until_healthy();
+
+    std::fs::write(&store, "no store").unwrap();
+    cluster.retry_until(
+        "cluster health",
+        10,
+        "schema.registry.listener of node 1 keeps its previous",
+    );
+}
+
+#[test]
 fn a_renewal_that_would_fail_at_the_next_start_is_a_problem_and_prevents_a_stop() {
     let mut cluster = Cluster::new("renewal", 3, &[]);
     let directory = cluster.directory.0.clone();

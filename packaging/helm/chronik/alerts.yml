@@ -340,6 +340,16 @@ groups:
             Consumers with isolation.level=read_committed wait for them. Find them with `chronik transaction list
             --hanging` and end them with `chronik transaction abort`.
 
+      - alert: ChronikSeriesHidden
+        expr: max by (job) (chronik_hidden_series) > 0
+        for: 15m
+        labels: { severity: warning }
+        annotations:
+          summary: "{{ $labels.job }}: the scrapes lack the series of topics, groups and mirrors"
+          description: >-
+            The alerts on lag cannot fire. Give the job the login of a user who may describe the cluster; see
+            docs/monitoring.md#metrics.
+
       - alert: ChronikCertificateRejected
         expr: max by (job) (chronik_problems{kind="certificate_rejected"}) > 0
         for: 5m

@@ -140,10 +140,15 @@ extraEnvFrom: []
 extraVolumes: []
 extraVolumeMounts: []
 
-# Objects of the Prometheus Operator. `endpoint` adds fields such as basicAuth, or scheme and tlsConfig for an admin listener with TLS.
+# Objects of the Prometheus Operator.
 serviceMonitor:
   enabled: false
   labels: {}
+  # With SASL: a Secret with the keys username and password of a user who may describe the cluster.
+  loginSecret: ""
+  # With TLS: a Secret with the key ca.crt. The certificates of the nodes must name the Service, NAME.NAMESPACE.svc.
+  caSecret: ""
+  # Further or other fields of the endpoint, such as tlsConfig.serverName or a client certificate.
   endpoint: {}
 prometheusRule:
   enabled: false

@@ -69,6 +69,7 @@ impl Cause {
         let is = |kind: CauseKind| self.kind == kind.name();
         is(CauseKind::SourceUnreachable)
             || is(CauseKind::Credentials)
+            || is(CauseKind::Unprotected)
             || (self.topic.is_some() && self.is_fault())
     }
 
@@ -395,6 +396,7 @@ mod tests {
             vec![DescribedMirrorTopic { name: "t".into(), partitions, ..Default::default() }];
         for (kind, topic, lag) in [
             ("source_unreachable", "", None),
+            ("unprotected", "", None),
             ("denied", "t", None),
             ("denied", "other", Some(0)),
             ("skipped", "t", Some(0)),

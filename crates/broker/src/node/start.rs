@@ -67,6 +67,13 @@ pub enum StartError {
         /// The difference, and its remedy.
         reason: String,
     },
+    /// The broker would be a way around the ACLs.
+    #[error(
+        "the cluster has ACLs, which this node would ignore; set \
+         authorizer.class.name=org.apache.kafka.metadata.authorizer.StandardAuthorizer, or give that key an empty \
+         value to let each client do everything"
+    )]
+    NoAuthorizer,
     /// The incarnation of this start could not be written.
     #[error("cannot use the file `incarnations` in the primary directory: {0}")]
     Incarnations(std::io::Error),
@@ -362,6 +369,7 @@ impl Starting {
                     biased;
                     reason = self.peers.declared_lost() => return Err(StartError::DeclaredLost(reason)),
                     reason = refused_clone::refusal(&broker) => return Err(StartError::Duplicate(reason)),
+                    () = ignored_acls(&broker) => return Err(StartError::NoAuthorizer),
                     joined = lifecycle.join_when(prepare_volumes(&broker, &mut volumes)) => joined?,
                 }
                 check_cluster(&broker)?;
@@ -420,6 +428,18 @@ impl Starting {
             format,
         )
         .await?)
+    }
+}
+
+/// Completes if the cluster has ACLs for which this node lacks an authorizer. An image from before the registration can
+/// have entries that are deleted by now.
+async fn ignored_acls(broker: &Broker) {
+    let mut committed = broker.committed.clone();
+    let found = committed.wait_for(|now| {
+        broker.core.is_registered(&now.image) && broker.options.lacks_authorizer(&now.image)
+    });
+    if found.await.is_err() {
+        std::future::pending::<()>().await;
     }
 }
 

@@ -113,7 +113,7 @@ impl Node {
 /// wildcard, so that a new request does not compile without its text.
 ///
 /// The active controller writes the events of topics, settings, nodes and mirrors, with their users.
-pub(super) fn describe(request: &Request, image: &MetadataImage) -> Option<Change> {
+pub(crate) fn describe(request: &Request, image: &MetadataImage) -> Option<Change> {
     Some(match request {
         _ if request.is_validate_only() => return None,
         Request::CreateTopics(change) => {

@@ -2,14 +2,13 @@
 
 use std::path::PathBuf;
 
-use chronik_admin::acls::warnings;
 use chronik_admin::users;
 use chronik_client::Client;
 use chronik_security::sasl::ScramMechanism;
 use clap::Args;
 
 use super::password;
-use crate::{config::ChangeArgs, context::Context, failure::Result, output::warn};
+use crate::{config::ChangeArgs, context::Context, failure::Result};
 
 /// Arguments of `user create` and `user password`.
 #[derive(Args, Debug)]
@@ -73,7 +72,7 @@ pub(super) async fn delete(context: &Context, args: &DeleteArgs) -> Result<()> {
     let client = context.client().await?;
     let mechanisms = users::mechanisms(&client, &args.name).await?;
     let effect = format!(
-        "The connections of {} will be closed. Its password cannot be restored.",
+        "The connections of {} will be closed, and it leaves its roles. Its password cannot be restored.",
         args.name
     );
     if args.options.dry_run {
@@ -81,10 +80,6 @@ pub(super) async fn delete(context: &Context, args: &DeleteArgs) -> Result<()> {
     }
     context.confirm_loss(&effect, &args.name, args.options.yes)?;
     users::delete(&client, &args.name, &mechanisms).await?;
-
-    // Its tokens for tables, and a new user of that name, still have these rights.
-    let roles = warnings::of_other_paths(&client, &format!("User:{}", args.name)).await;
-    warn(roles.as_slice());
     context.output.message(&format!("Deleted user {}.\n", args.name))
 }
 

@@ -10,7 +10,7 @@ use clap::Args;
 use serde::Deserialize;
 
 use super::{Diagnosis, history::Period};
-use crate::{console_api, context::Context, failure::Result};
+use crate::{console_api, context::Context, failure::Result, security::tokens::is_confidential};
 
 /// The default port of `admin.listener`.
 const CONSOLE_PORT: u16 = 9644;
@@ -48,7 +48,12 @@ pub(super) async fn diagnose(context: &Context, args: &LatencyArgs) -> Result<Di
     }
     let url = args.console.clone().unwrap_or_else(|| {
         let host = context.bootstrap().first().map(|first| first.host.clone()).unwrap_or_default();
-        format!("http://{}", HostPort { host, port: CONSOLE_PORT })
+        let address = HostPort { host, port: CONSOLE_PORT };
+        let clear_text = format!("http://{address}");
+        // The admin listener inherits the TLS of the clients, unless it is on the loopback address.
+        let has_tls =
+            context.connection_options().security.tls.is_some() && !is_confidential(&clear_text);
+        if has_tls { format!("https://{address}") } else { clear_text }
     });
     let Latency { state, findings } = console_api::get(context, &url, &["latency"]).await?;
     Ok(Diagnosis {

@@ -33,7 +33,9 @@ broker_table! { OWN;
     "sasl.oauthbearer.groups.claim.name": String = None, Any, ReadOnly,
         "The claim of a token with the groups of its user, such as groups or realm_access.roles. Without it, tokens have no groups.";
     "bootstrap.scram.credentials": Password = None, Any, ReadOnly,
-        "The first users of a new cluster, as SCRAM-SHA-512=[name=NAME,password=PASSWORD], separated by commas.";
+        "The users that a cluster gets if it has never had one, as SCRAM-SHA-512=[name=NAME,password=PASSWORD], separated by commas.";
+    "access.recovery.enable": Bool = Some("false"), Any, ReadOnly,
+        "Whether the next start of this node sets the passwords of bootstrap.scram.credentials again, and removes the limits of connections that are stored in the cluster. Only to end a lockout.";
     "setup.file": String = None, Any, ReadOnly,
         "A file of `chronik apply`, which the node applies before it reports to be ready, unless the cluster has applied it before. It only creates what is missing.";
     "setup.file.digest": String = None, Any, ClusterWide,
@@ -45,11 +47,11 @@ broker_table! { OWN;
     "cluster.secret.optional": Bool = Some("false"), Any, ReadOnly,
         "Whether nodes without cluster.secret are accepted. Only for the time in which a running cluster introduces the secret.";
     "admin.listener": String = Some("127.0.0.1:9644"), Any, ReadOnly,
-        "The HTTP address for the web console, health and metrics, as host:port; empty disables it. With https://host:port it uses TLS with the keys ssl.* or listener.name.admin.ssl.*.";
+        "The HTTP address for the web console, health and metrics, as host:port; empty disables it. Unless the host is a loopback address, it has the TLS of the clients. http:// means clear text, and https:// uses the keys ssl.* or listener.name.admin.ssl.*.";
     "admin.metrics.enable": Bool = Some("true"), Any, ReadOnly,
         "Whether the admin listener serves /metrics.";
-    "admin.metrics.login.enable": Bool = Some("false"), Any, ReadOnly,
-        "Whether /metrics, which names topics and groups, requires the password, token or certificate of a user who may describe the cluster.";
+    "admin.metrics.login.enable": Bool = None, Any, ReadOnly,
+        "Whether /metrics requires the password, token or certificate of a user who may describe the cluster. If it is not set and clients must log in, only the series with names of topics, groups and mirrors require that.";
     "admin.metrics.partitions.enable": Bool = Some("false"), Any, ReadOnly,
         "Whether /metrics has the size, the end offset and the lag of each partition, besides those of each topic.";
     "admin.metrics.series.max": Int = Some("2000"), AtLeast(0), ReadOnly,
@@ -89,13 +91,13 @@ broker_table! { OWN;
     "connect.cluster.NAME.ssl.key.password": Password = None, Any, ReadOnly,
         "The password of the key, if it differs from that of its file.";
     "http.proxy.listener": String = Some(""), Any, ReadOnly,
-        "The address at which the node serves records over HTTP, as host:port; empty disables it. With https://host:port it uses TLS with the keys ssl.* or listener.name.http_proxy.ssl.*.";
+        "The address at which the node serves records over HTTP, as host:port; empty disables it. Unless the host is a loopback address, it has the TLS of the clients. http:// means clear text, and https:// uses the keys ssl.* or listener.name.http_proxy.ssl.*.";
     "http.proxy.cors.origins": List = Some(""), Any, ReadOnly,
         "The origins of the web pages that may use http.proxy.listener, such as https://shop.example, or * for all.";
     "http.proxy.partial.writes": Bool = Some("false"), Any, ReadOnly,
         "Whether a write over HTTP has the status 200 although records have failed, as in Confluent's REST Proxy.";
     "schema.registry.listener": String = Some("127.0.0.1:8081"), Any, ReadOnly,
-        "The HTTP address of the schema registry, as host:port; empty disables it. With https://host:port it uses TLS with the keys ssl.* or listener.name.registry.ssl.*.";
+        "The HTTP address of the schema registry, as host:port; empty disables it. Unless the host is a loopback address, it has the TLS of the clients. http:// means clear text, and https:// uses the keys ssl.* or listener.name.registry.ssl.*.";
     "schema.registry.max.bytes": Long = Some("268435456"), AtLeast(0), ClusterWide,
         "The total size of all schemas above which the schema registry refuses new ones. Each broker keeps them in memory.";
     "worker.threads": Int = Some("0"), AtLeast(0), ReadOnly,

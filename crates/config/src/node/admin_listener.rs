@@ -8,7 +8,7 @@ use super::{
 
 /// The name in keys such as `listener.name.admin.ssl.keystore.location`.
 pub(super) const NAME: &str = "ADMIN";
-const KEY: &str = "admin.listener";
+pub(super) const KEY: &str = "admin.listener";
 const METRICS_LOGIN: &str = "admin.metrics.login.enable";
 const PUBLIC: &str = "console.public";
 
@@ -21,10 +21,21 @@ pub struct AdminListener {
     pub users: AdminUsers,
     /// `admin.metrics.enable`.
     pub serves_metrics: bool,
-    /// With `admin.metrics.login.enable`, the names of the listeners whose passwords and tokens are accepted.
-    pub metrics_login: Option<Vec<String>>,
-    /// The same for the console and the catalog of tables.
+    /// `admin.metrics.login.enable`.
+    pub metrics_login: MetricsLogin,
+    /// The names of the listeners whose passwords and tokens are accepted.
     pub logins: Vec<String>,
+}
+
+/// The part of `/metrics` that needs a login.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum MetricsLogin {
+    /// No series.
+    None,
+    /// The series that name topics, groups or mirrors.
+    Names,
+    /// All series.
+    All,
 }
 
 /// The users of the web console.
@@ -42,9 +53,16 @@ pub enum AdminUsers {
 pub(super) fn resolve(values: &mut Values<'_>, listeners: &[Listener]) -> Option<AdminListener> {
     let users = users(values, listeners);
     let serves_metrics = values.flag("admin.metrics.enable");
-    let address = http_address::resolve(values, KEY, NAME, true)?;
-    let metrics_login = values.flag(METRICS_LOGIN).then(|| address.sasl_listeners(listeners));
-    if metrics_login.as_ref().is_some_and(Vec::is_empty)
+    let address = http_address::resolve(values, KEY, NAME, true, listeners)?;
+    let logins = address.sasl_listeners(listeners);
+
+    let metrics_login = match values.set_flag(METRICS_LOGIN) {
+        Some(true) => MetricsLogin::All,
+        None if users == AdminUsers::LoggedIn => MetricsLogin::Names,
+        Some(false) | None => MetricsLogin::None,
+    };
+    if metrics_login == MetricsLogin::All
+        && logins.is_empty()
         && !requires_certificates(address.tls.as_deref())
     {
         let reason = format!(
@@ -53,17 +71,16 @@ pub(super) fn resolve(values: &mut Values<'_>, listeners: &[Listener]) -> Option
         );
         values.reject(METRICS_LOGIN, reason);
     }
-    Some(AdminListener {
-        logins: address.sasl_listeners(listeners),
-        address,
-        users,
-        serves_metrics,
-        metrics_login,
-    })
+    Some(AdminListener { logins, address, users, serves_metrics, metrics_login })
 }
 
 fn users(values: &mut Values<'_>, listeners: &[Listener]) -> AdminUsers {
     let mut for_clients = listeners.iter().filter(|listener| listener.is_for_clients());
+    // A node that is only a controller has no logins, and must not be the way around those of the brokers.
+    if for_clients.clone().next().is_none() && values.set_text("authorizer.class.name").is_some() {
+        return AdminUsers::LoggedIn;
+    }
+
     let is_public = values.flag(PUBLIC);
     let Some(listener) = for_clients.find(|listener| is_authenticated(listener)) else {
         return if is_public { AdminUsers::Public } else { AdminUsers::Local };

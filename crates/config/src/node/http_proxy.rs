@@ -3,13 +3,13 @@
 //! **Invariant:** it accepts no client that all listeners for clients would reject.
 
 use super::{
-    ClientAuth, HttpAddress, Listener, Tls, http_address, listener_security::is_authenticated,
+    HttpAddress, Listener, http_address, listener_security::is_authenticated,
     resources::memory_at_most, values::Values,
 };
 
 /// The name in keys such as `listener.name.http_proxy.ssl.keystore.location`.
 pub(super) const NAME: &str = "HTTP_PROXY";
-const KEY: &str = "http.proxy.listener";
+pub(super) const KEY: &str = "http.proxy.listener";
 const ORIGINS: &str = "http.proxy.cors.origins";
 
 /// The HTTP proxy.
@@ -44,8 +44,7 @@ pub(super) fn resolve(
     }
 
     let has_sasl = for_clients.clone().any(|listener| listener.sasl.is_some());
-    let address = http_address::resolve(values, KEY, NAME, has_sasl)?;
-    check_mapping_rules(values, &address, listeners);
+    let address = http_address::resolve(values, KEY, NAME, has_sasl, listeners)?;
     Some(HttpProxy {
         requires_login: for_clients.clone().any(is_authenticated),
         sasl_listeners: address.sasl_listeners(listeners),
@@ -54,34 +53,6 @@ pub(super) fn resolve(
         memory_bytes: memory_at_most(values, "memory.http.bytes", machine_bytes / 16),
         address,
     })
-}
-
-/// Under another name, a client would pass the entries that deny it an operation.
-fn check_mapping_rules(values: &mut Values<'_>, address: &HttpAddress, listeners: &[Listener]) {
-    const RULES: &str = "ssl.principal.mapping.rules";
-    let takes_certificates =
-        |tls: Option<&Tls>| tls.is_some_and(|tls| tls.client_auth != ClientAuth::None);
-    if !takes_certificates(address.tls.as_deref()) {
-        return;
-    }
-
-    let own_rules = values.for_listener(NAME).text(RULES);
-    let others = Vec::from_iter(
-        listeners
-            .iter()
-            .filter(|other| other.is_for_clients() && takes_certificates(other.tls.as_deref())),
-    );
-    let has_same_rules =
-        others.iter().any(|other| values.for_listener(&other.name).text(RULES) == own_rules);
-    if let Some(other) = others.first().filter(|_| !has_same_rules) {
-        let reason = format!(
-            "a certificate would get another user name here than at listener {}; set listener.name.{}.{RULES} \
-             to the rules of that listener",
-            other.name,
-            NAME.to_lowercase()
-        );
-        values.reject(KEY, reason);
-    }
 }
 
 /// Browsers send an origin without a path, so an entry with one would never match.

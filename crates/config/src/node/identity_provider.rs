@@ -35,7 +35,7 @@ impl IdentityProvider {
     /// The URL of the keys for logs and messages: without its login and its query, which can be credentials.
     #[must_use]
     pub fn shown_url(&self) -> String {
-        without_credentials(&self.keys_url)
+        chronik_config_keys::without_credentials(&self.keys_url)
     }
 
     /// The certificates that the trust store has now, in DER; none without a store. Blocks.
@@ -55,15 +55,6 @@ impl IdentityProvider {
         };
         Ok(contents.into_trusted().map(|certificate| certificate.to_vec()).collect())
     }
-}
-
-/// A URL without its login and its query.
-pub(crate) fn without_credentials(url: &str) -> String {
-    let Some((scheme, rest)) = url.split_once("://") else { return url.to_owned() };
-    // A password can have unescaped slashes and question marks, so the last @ ends it.
-    let address = rest.rsplit_once('@').map_or(rest, |(_, address)| address);
-    let address = address.split_once('?').map_or(address, |(address, _)| address);
-    format!("{scheme}://{address}")
 }
 
 /// The settings of the listener `name`. `options` are those of its login module.

@@ -6,7 +6,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::net::IpAddr;
 
 use super::{
-    Listener, Sasl, Tls, admin_listener,
+    HttpAddress, Listener, Sasl, Tls, admin_listener,
     endpoint::Endpoint,
     registry_listener, sasl,
     tls::{self, ClientAuth},
@@ -16,6 +16,8 @@ use chronik_config_keys::{broker_key, listener_key};
 use chronik_security::{jaas::Section, sasl::Mechanism};
 
 const PROTOCOLS: &str = "listener.security.protocol.map";
+const CLIENT_AUTH: &str = "ssl.client.auth";
+const GROUPS_CLAIM: &str = "sasl.oauthbearer.groups.claim.name";
 pub(super) const SUPER_USERS: &str = "super.users";
 
 /// The settings of the authorizer.
@@ -34,6 +36,15 @@ pub(super) fn authorizer(values: &mut Values<'_>) -> Option<Authorizer> {
         "org.apache.kafka.metadata.authorizer.StandardAuthorizer",
         "kafka.security.authorizer.AclAuthorizer",
     ];
+    const OPEN_ACCESS: &str = "allow.everyone.if.no.acl.found";
+    if !values.is_set(KEY) && values.set_flag(OPEN_ACCESS) == Some(false) {
+        let reason = format!(
+            "without an authorizer, each client may do everything; set {KEY}={}, or remove this key",
+            CLASSES[0]
+        );
+        values.reject(OPEN_ACCESS, reason);
+    }
+
     let class = values.set_text(KEY)?;
     if !CLASSES.contains(&class.as_str()) {
         let reason = format!("the Java class {class} cannot be loaded; set {}", CLASSES[0]);
@@ -41,7 +52,7 @@ pub(super) fn authorizer(values: &mut Values<'_>) -> Option<Authorizer> {
     }
     Some(Authorizer {
         super_users: super_users(values),
-        allow_without_acl: values.flag("allow.everyone.if.no.acl.found"),
+        allow_without_acl: values.flag(OPEN_ACCESS),
     })
 }
 
@@ -90,6 +101,9 @@ pub(super) fn resolve(
     let protocol = protocols.get(name).copied();
     let protocol = protocol.unwrap_or(Protocol { tls: false, sasl: false });
     let mut values = values.for_listener(name);
+    if !protocol.tls {
+        tls::reject_client_certificates(&mut values, "give it the protocol SSL or SASL_SSL");
+    }
     ListenerSecurity {
         tls: protocol.tls.then(|| tls::resolve(&mut values, name, protocol.sasl)).flatten(),
         sasl: protocol.sasl.then(|| sasl::resolve(&mut values, name, jaas)),
@@ -149,20 +163,92 @@ fn protocol_map(values: &mut Values<'_>, controllers: &[String]) -> BTreeMap<Str
     map
 }
 
-/// Reports keys for a listener that does not exist.
+/// Reports keys for a listener that does not exist. Nodes with different roles can share such keys, so only a
+/// protection for a name that the cluster does not know is an error.
 pub(super) fn report_unknown_listeners(values: &mut Values<'_>, endpoints: &[Endpoint]) {
-    for key in values.set_keys() {
+    const HTTP: [&str; 3] =
+        [admin_listener::NAME, registry_listener::NAME, super::http_proxy::NAME];
+    let mapped = values.set_text(PROTOCOLS).unwrap_or_default();
+    let mapped =
+        Vec::from_iter(mapped.split(',').filter_map(|part| Some(part.split_once(':')?.0.trim())));
+
+    for (key, value) in values.set_values() {
         let Some(rest) = key.strip_prefix("listener.name.") else { continue };
         let is_of = |name: &str| {
             rest.strip_prefix(&name.to_lowercase()).is_some_and(|key| key.starts_with('.'))
         };
-        let is_of_http = [admin_listener::NAME, registry_listener::NAME, super::http_proxy::NAME]
-            .into_iter()
-            .any(is_of);
-        if !is_of_http && !endpoints.iter().any(|endpoint| is_of(&endpoint.name)) {
-            values.notices.push(format!(
-                "{key} has no effect: `listeners` has no listener with this name (in lower case)"
-            ));
+        if HTTP.into_iter().any(is_of) || endpoints.iter().any(|endpoint| is_of(&endpoint.name)) {
+            continue;
+        }
+
+        const CAUSE: &str = "`listeners` has no listener with this name (in lower case)";
+        if is_protection(key, value) && !mapped.iter().copied().any(is_of) {
+            values.reject_name(key, format!("{CAUSE}; correct the name, or remove the key"));
+        } else {
+            values.notices.push(format!("{key} has no effect: {CAUSE}"));
+        }
+    }
+}
+
+/// Whether a listener without this setting admits more clients, or gives them more rights.
+fn is_protection(name: &str, value: &str) -> bool {
+    match broker_key(name).map(|key| key.name) {
+        Some(CLIENT_AUTH) => value.trim() == "required",
+        Some(GROUPS_CLAIM) => true,
+        _ => false,
+    }
+}
+
+/// Rejects a demand for certificates that no listener follows. As in Kafka, those with SASL ignore the key without
+/// their prefix.
+pub(super) fn check_client_certificates(
+    values: &mut Values<'_>,
+    listeners: &[Listener],
+    http_addresses: [Option<&HttpAddress>; 3],
+) {
+    let of_kafka = listeners.iter().map(|listener| listener.tls.as_deref());
+    let of_http = http_addresses.into_iter().flatten().map(|address| address.tls.as_deref());
+    if values.text(CLIENT_AUTH) != "required" || of_kafka.chain(of_http).any(requires_certificates)
+    {
+        return;
+    }
+
+    if listeners.iter().any(Listener::is_for_clients)
+        && listeners.iter().all(|one| one.tls.is_none())
+    {
+        let reason = "no listener uses TLS; give the clients the protocol SSL, or remove the key";
+        values.reject(CLIENT_AUTH, reason.to_owned());
+    }
+
+    let with_both = listeners.iter().filter(|one| one.sasl.is_some() && one.tls.is_some());
+    for Listener { name, .. } in with_both {
+        let own = format!("listener.name.{}.{CLIENT_AUTH}", name.to_lowercase());
+        if !values.is_set(&own) {
+            let reason = format!(
+                "listener {name} has SASL, and would admit clients without a certificate; set {own} to \
+                 required or none"
+            );
+            values.reject(CLIENT_AUTH, reason);
+        }
+    }
+}
+
+/// Rejects a listener at which a token would lose its groups, and so pass the entries that deny them access.
+pub(super) fn check_groups_claims(values: &mut Values<'_>, listeners: &[Listener]) {
+    let with_tokens = listeners.iter().filter_map(|listener| {
+        Some((&listener.name, &listener.sasl.as_ref()?.identity_provider.as_ref()?.rules))
+    });
+
+    for (name, rules) in with_tokens.clone().filter(|(_, rules)| rules.groups_claim.is_none()) {
+        let mut others = with_tokens.clone();
+        let with_groups =
+            others.find(|(_, other)| other.groups_claim.is_some() && other.issuer == rules.issuer);
+        if let Some((other, _)) = with_groups {
+            let reason = format!(
+                "listener {other} reads the groups of tokens, but listener {name} would ignore the ACLs that deny \
+                 them access; set the key for both"
+            );
+            values.reject(GROUPS_CLAIM, reason);
         }
     }
 }
@@ -180,10 +266,12 @@ pub(super) fn check_prefixes(values: &mut Values<'_>) {
         if OF_NODE.contains(&key.name) {
             values.reject_name(name, format!("it applies to all listeners; write {}", key.name));
         } else if mechanism.is_some_and(|text| !is_read(text)) {
-            values.notices.push(format!(
-                "{name} has no effect: the mechanisms are plain, scram-sha-256, scram-sha-512 and \
-                 oauthbearer (in lower case)"
-            ));
+            const CAUSE: &str = "the mechanisms are plain, scram-sha-256, scram-sha-512 and oauthbearer (in lower case)";
+            // The keys of Kerberos do no harm, because no listener starts with that mechanism.
+            match mechanism {
+                Some("gssapi") => values.notices.push(format!("{name} has no effect: {CAUSE}")),
+                _ => values.reject_name(name, CAUSE.to_owned()),
+            }
         }
     }
 }

@@ -13,7 +13,7 @@ use super::{
 
 /// The name in keys such as `listener.name.registry.ssl.keystore.location`.
 pub(super) const NAME: &str = "REGISTRY";
-const KEY: &str = "schema.registry.listener";
+pub(super) const KEY: &str = "schema.registry.listener";
 
 /// The HTTP listener of the schema registry.
 #[derive(Clone)]
@@ -43,7 +43,7 @@ pub(super) fn resolve(
     }
 
     let has_sasl = for_clients.clone().any(|listener| listener.sasl.is_some());
-    let mut address = http_address::resolve(values, KEY, NAME, has_sasl)?;
+    let mut address = http_address::resolve(values, KEY, NAME, has_sasl, listeners)?;
     let requires_login = for_clients.clone().any(is_authenticated);
     let is_default = !values.is_set(KEY);
 

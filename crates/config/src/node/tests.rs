@@ -1,5 +1,6 @@
 //! Complete configurations and their errors.
 
+mod closed_cluster;
 mod cluster;
 mod compatibility;
 mod console;

@@ -7,6 +7,7 @@ use chronik_types::Secret;
 
 use super::values::ListenerValues;
 
+const CLIENT_AUTH: &str = "ssl.client.auth";
 const KEY_STORE: &str = "ssl.keystore.location";
 const TRUST_STORE: &str = "ssl.truststore.location";
 const PROTOCOLS: &str = "ssl.enabled.protocols";
@@ -71,7 +72,6 @@ pub(super) fn resolve(
     name: &str,
     has_sasl: bool,
 ) -> Option<Tls> {
-    const CLIENT_AUTH: &str = "ssl.client.auth";
     // With SASL, client certificates are requested only if this is set for the listener itself (KIP-684).
     let client_auth = match values.text(CLIENT_AUTH).as_str() {
         "required" | "requested" if has_sasl && !values.is_own(CLIENT_AUTH) => {
@@ -108,6 +108,14 @@ pub(super) fn resolve(
         cipher_suites: values.list("ssl.cipher.suites"),
         principal_mapping: mapping?,
     })
+}
+
+/// Rejects the demand for certificates at a listener without TLS.
+pub(super) fn reject_client_certificates(values: &mut ListenerValues<'_, '_>, remedy: &str) {
+    if values.is_own(CLIENT_AUTH) && values.text(CLIENT_AUTH) == "required" {
+        values
+            .reject(CLIENT_AUTH, format!("this listener has no TLS; {remedy}, or remove the key"));
+    }
 }
 
 fn key_store(values: &mut ListenerValues<'_, '_>, name: &str) -> Option<Store> {

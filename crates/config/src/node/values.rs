@@ -92,6 +92,14 @@ impl<'s> Values<'s> {
         }
     }
 
+    /// The value of a boolean key if it is set.
+    pub(super) fn set_flag(&self, key: &'static str) -> Option<bool> {
+        match self.configured(key)? {
+            Value::Bool(flag) => Some(flag),
+            other => wrong_type(key, &other),
+        }
+    }
+
     /// The value of a numeric key if it is set and not negative.
     pub(super) fn set_number(&self, key: &'static str) -> Option<u64> {
         match self.configured(key)? {

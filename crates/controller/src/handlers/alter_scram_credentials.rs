@@ -6,6 +6,8 @@ use chronik_metadata::ScramUser;
 use chronik_metadata::record::{
     Change, RemoveScramCredential, ScramCredential as ScramCredentialRecord, UnknownUserKey,
 };
+use chronik_security::Principal;
+use chronik_security::acl::RoleEntry;
 use chronik_security::sasl::{ITERATIONS_MAX, ITERATIONS_MIN, ScramCredential, ScramMechanism};
 use chronik_types::ErrorCode;
 
@@ -94,6 +96,7 @@ pub(super) fn set(update: &mut MetadataUpdate, change: &ScramChange, unknown_use
     let (user, mechanism) = (change.user.clone(), change.mechanism.into());
     let Some(credential) = change.credential.clone() else {
         update.push(Change::RemoveScramCredential(RemoveScramCredential { user, mechanism }));
+        end_memberships(update, &change.user);
         return;
     };
     if update.image().unknown_user_key().is_empty() {
@@ -108,6 +111,24 @@ pub(super) fn set(update: &mut MetadataUpdate, change: &ScramChange, unknown_use
         stored_key,
         server_key,
     }));
+}
+
+/// Takes a user without passwords out of its roles, which a later user of that name must not inherit.
+fn end_memberships(update: &mut MetadataUpdate, user: &str) {
+    let image = update.image();
+    let has_password =
+        |mechanism| image.scram_credential(&ScramUser::new(user, mechanism)).is_some();
+    if [ScramMechanism::Sha256, ScramMechanism::Sha512].into_iter().any(has_password) {
+        return;
+    }
+
+    let Ok(principal) = Principal::authenticated(user) else { return };
+    let deletion = |role: &str| {
+        let entry = RoleEntry { role: role.into(), member: Some(principal.as_str().into()) };
+        Change::DeleteRoleEntry((&entry).into())
+    };
+    let deletions = Vec::from_iter(image.acls().roles().of(&principal).into_iter().map(deletion));
+    update.push_all(deletions);
 }
 
 #[cfg(test)]

@@ -1,4 +1,4 @@
-//! Bootstrap: the first records of a new cluster, written by its first active controller.
+//! Bootstrap: the first records of a new cluster, and the first users of any cluster.
 
 use chronik_metadata::record::{Change, ClusterId};
 use chronik_types::Uuid;
@@ -21,16 +21,18 @@ pub struct Bootstrap {
     pub unknown_user_key: Vec<u8>,
 }
 
-/// Handles Bootstrap. It has no effect on a cluster that has an ID: its features may have been disabled
-/// since, or may not be supported by every node.
+/// Handles Bootstrap. A cluster that has an ID keeps its features: they may have been disabled since, or may not be
+/// supported by every node. A cluster that has had a user gets none, so that no deleted one returns.
 pub(super) fn handle(options: &Options, update: &mut MetadataUpdate, request: &Bootstrap) {
-    if update.image().cluster_id().is_some() {
-        return;
+    if update.image().cluster_id().is_none() {
+        let cluster_id = request.cluster_id.to_string();
+        update.push(Change::ClusterId(ClusterId { cluster_id }));
+        set_levels(options, update, request.features.iter().map(|(name, level)| (&**name, *level)));
     }
-    let cluster_id = request.cluster_id.to_string();
-    update.push(Change::ClusterId(ClusterId { cluster_id }));
-    set_levels(options, update, request.features.iter().map(|(name, level)| (&**name, *level)));
-    for user in &request.users {
-        alter_scram_credentials::set(update, user, &request.unknown_user_key);
+
+    if !update.image().has_had_scram_users() {
+        for user in &request.users {
+            alter_scram_credentials::set(update, user, &request.unknown_user_key);
+        }
     }
 }

@@ -154,6 +154,14 @@ impl Options {
         timer / self.timer_divisor.get()
     }
 
+    /// Whether the node would ignore the ACLs of `image` by an oversight. An empty `authorizer.class.name` states that
+    /// it shall.
+    pub fn lacks_authorizer(&self, image: &chronik_metadata::MetadataImage) -> bool {
+        self.authorizer.is_none()
+            && !self.static_configs.contains_key("authorizer.class.name")
+            && image.acls().iter().next().is_some()
+    }
+
     /// The options of the controller.
     pub fn controller(&self) -> chronik_controller::Options {
         let options =

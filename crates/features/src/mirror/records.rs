@@ -23,7 +23,7 @@ use super::led_copy::{LedCopy, local_error};
 use super::report::{Depth, Reports, millis};
 use super::source::{cause, original};
 use super::state::Task;
-use super::{Context, is_copying};
+use super::{Context, is_copying, rights};
 
 /// The connections to one broker of the source. Its send buffer (`socket.send.buffer.bytes`, 100 KB by default) limits
 /// the bytes of a connection for each round trip.
@@ -42,6 +42,7 @@ const CAUGHT_UP_INTERVAL: Duration = Duration::from_secs(600);
 
 /// By the address of a broker of the source, and the number of the connection to it.
 type Fetchers = BTreeMap<(HostPort, usize), RunningFetcher>;
+/// `None` while nothing may be fetched.
 type SourceMetadata = Option<Arc<(Metadata, LeaderEpochs)>>;
 
 /// A fetcher, which ends when this is dropped.
@@ -102,6 +103,7 @@ async fn follow_source(ctx: &Context, shared: &Shared, metadata: watch::Sender<S
         let names: Vec<&str> = topics.iter().map(|name| &**name).collect();
         let request = async {
             let client = ctx.source.client().await?;
+            rights::check_protection(ctx, client).await?;
             client.metadata_with_epochs(Topics::Named(&names)).await.map_err(cause)
         };
         let response: Result<_, Cause> =
@@ -115,6 +117,9 @@ async fn follow_source(ctx: &Context, shared: &Shared, metadata: watch::Sender<S
                 tokio::time::sleep(METADATA_AGE_MIN).await;
             }
             Err(cause) => {
+                if cause.kind == CauseKind::Unprotected {
+                    metadata.send_replace(None);
+                }
                 ctx.state.set_causes(Task::Records, vec![cause.clone()]);
                 retry.failed(cause.text).await;
             }
@@ -137,6 +142,8 @@ async fn distribute(
             let (cluster, epochs) = &*source;
             let by_leader = group_by_leader(ctx, shared, &ctx.image(), cluster, epochs);
             assign(ctx, shared, by_leader, &mut fetchers);
+        } else {
+            fetchers.clear();
         }
 
         let now = ctx.core.now();

@@ -106,11 +106,30 @@ async fn list_copied_acls(client: &Client) -> Result<Option<BTreeSet<Acl>>, Caus
     Ok(listed)
 }
 
+/// Fails if records that the source protects would be open to all clients of this cluster.
+pub(super) async fn check_protection(ctx: &Context, client: &Client) -> Result<(), Cause> {
+    if !ctx.definition.copies_acls || ctx.core.options.authorizer.is_some() {
+        return Ok(());
+    }
+
+    let is_protected = match list_copied_acls(client).await {
+        Ok(listed) => listed.is_some_and(|listed| !listed.is_empty()),
+        Err(cause) if cause.kind == CauseKind::Denied => true,
+        Err(cause) => return Err(cause),
+    };
+    match is_protected {
+        true => Err(CauseKind::Unprotected
+            .because("The source has ACLs, but this cluster has no authorizer.")),
+        false => Ok(()),
+    }
+}
+
 async fn copy_acls(
     ctx: &Context,
     client: &Client,
     takeover: &mut Takeover,
 ) -> Result<Refusals, Cause> {
+    check_protection(ctx, client).await?;
     let Some(listed) = list_copied_acls(client).await? else { return Ok(Refusals::new()) };
     let listed_roles = roles::list(client).await;
     let exemptions = takeover.exemptions(ctx, &listed, &listed_roles).await?;

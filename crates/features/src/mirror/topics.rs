@@ -17,7 +17,7 @@ use chronik_types::TopicId;
 
 use super::source::{cause, original, rejected};
 use super::state::Task;
-use super::{Context, missing_apis};
+use super::{Context, missing_apis, rights};
 
 /// The interval of the tasks that concern the whole mirror.
 pub(super) const INTERVAL: Duration = Duration::from_secs(10);
@@ -83,6 +83,7 @@ async fn copy(ctx: &Context) -> Result<Vec<Cause>, Cause> {
     }
 
     let client = ctx.source.client().await?;
+    rights::check_protection(ctx, client).await?;
     let broker = client.any().await.map_err(cause)?;
     let (metadata, epochs) = client.metadata_with_epochs(Topics::All).await.map_err(cause)?;
     let image = ctx.image();

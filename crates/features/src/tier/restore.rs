@@ -133,6 +133,11 @@ pub(crate) async fn select(
         check_recovery_level(&image, "This catalog")
             .map_err(|message| ApiError::new(ErrorCode::UnsupportedVersion, message))?;
     }
+    if tier.core.options.lacks_authorizer(&content.image) {
+        let message = "The backup has ACLs, but this cluster has no authorizer. Set authorizer.class.name on all \
+                       nodes; an empty value opens the restored topics to all clients.";
+        return Err(ApiError::new(ErrorCode::InvalidRequest, message));
+    }
     if content.image.acls().uses_groups_or_roles() {
         check_roles_level(&image, "A catalog with rights of groups or roles")?;
     }

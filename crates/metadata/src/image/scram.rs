@@ -41,6 +41,12 @@ impl MetadataImage {
     pub fn unknown_user_key(&self) -> &[u8] {
         &self.unknown_user_key
     }
+
+    /// Whether a SCRAM user exists or has existed. The first one sets the key for unknown users.
+    #[must_use]
+    pub fn has_had_scram_users(&self) -> bool {
+        !self.unknown_user_key.is_empty() || !self.scram.is_empty()
+    }
 }
 
 pub(crate) fn to_record(user: &ScramUser, credential: &ScramCredential) -> record::ScramCredential {

@@ -12,15 +12,19 @@ use super::{TlsError, TlsListener, watch::next_reload};
 
 /// Performs the server side of handshakes. Clones share the active stores.
 #[derive(Clone)]
-pub struct TlsAcceptor(Arc<TlsListener>);
+pub struct TlsAcceptor(pub(super) Arc<TlsListener>);
 
 impl TlsAcceptor {
-    /// Loads the stores.
+    /// Loads the stores. Clients connect at `advertised_host`.
     ///
     /// # Errors
     /// See [`TlsError`].
-    pub fn load(settings: Arc<Tls>, disk: Arc<dyn Disk>) -> Result<Self, TlsError> {
-        Ok(Self(Arc::new(TlsListener::load(settings, None, disk)?)))
+    pub fn load(
+        settings: Arc<Tls>,
+        advertised_host: &str,
+        disk: Arc<dyn Disk>,
+    ) -> Result<Self, TlsError> {
+        Ok(Self(Arc::new(TlsListener::load(settings, advertised_host, None, disk)?)))
     }
 
     /// Performs a handshake with the active stores, without a time limit. Also returns the principal of a client with a

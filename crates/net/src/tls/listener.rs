@@ -2,7 +2,7 @@
 
 use std::{collections::BTreeSet, io, ops::Range, sync::Arc};
 
-use chronik_config::Tls;
+use chronik_config::{Store, Tls};
 use chronik_env::{Disk, net::TcpStream};
 use chronik_security::{Principal, PrincipalMapping, certificate_name, tls::describe};
 use chronik_types::Timestamp;
@@ -10,7 +10,9 @@ use parking_lot::Mutex;
 use rustls::{ClientConfig, InvalidMessage, ServerConfig, server::Acceptor};
 use tokio_rustls::{LazyConfigAcceptor, server::TlsStream};
 
-use super::server_config::{LoadedTls, StoreBytes, TlsError, build, check_renewal, read_stores};
+use super::server_config::{
+    LoadedTls, StoreBytes, TlsError, build, check_renewal, read_stores, warning_of_node,
+};
 use crate::handshakes::PendingConnection;
 
 /// The handshake of a connection failed.
@@ -31,6 +33,8 @@ pub(crate) enum TlsHandshakeError {
 /// The TLS settings and the active configuration of a listener.
 pub(crate) struct TlsListener {
     settings: Arc<Tls>,
+    /// The name or address at which clients connect.
+    advertised_host: String,
     /// The principals of other nodes, if they authenticate with certificates.
     nodes: Option<Arc<BTreeSet<String>>>,
     disk: Arc<dyn Disk>,
@@ -66,13 +70,28 @@ impl TlsListener {
     /// Loads the stores.
     pub(crate) fn load(
         settings: Arc<Tls>,
+        advertised_host: &str,
         nodes: Option<Arc<BTreeSet<String>>>,
         disk: Arc<dyn Disk>,
     ) -> Result<Self, TlsError> {
         let stores = read_stores(&settings, &*disk)?;
         let active = Arc::new(build(&settings, nodes.as_ref(), &stores)?);
+        if let Some(warning) = warning_of_node(&settings, &active) {
+            tracing::warn!("{warning}");
+        }
+
         let state = Mutex::new(TlsState { active, last_read: (stores, true), rejection: None });
-        Ok(Self { settings, nodes, disk, state })
+        Ok(Self { settings, advertised_host: advertised_host.to_owned(), nodes, disk, state })
+    }
+
+    /// Whether both listeners read the same stores.
+    pub(super) fn has_stores_of(&self, other: &Self) -> bool {
+        let place = |store: &Store| match store {
+            Store::File { path, .. } => Some(path.clone()),
+            Store::Pem(_) => None,
+        };
+        let places = |tls: &Tls| (place(&tls.key_store), tls.trust_store.as_ref().map(place));
+        places(&self.settings) == places(&other.settings) && self.active().own == other.active().own
     }
 
     /// Loads the stores again if they have changed. Blocks on the disk.
@@ -106,7 +125,7 @@ impl TlsListener {
             return Reload::Unchanged { valid };
         }
         let built = build(&self.settings, self.nodes.as_ref(), &stores).and_then(|new| {
-            check_renewal(&self.settings, &self.active(), &new)?;
+            check_renewal(&self.settings, &self.advertised_host, &self.active(), &new)?;
             Ok(Arc::new(new))
         });
         let mut state = self.state.lock();

@@ -9,11 +9,11 @@ use chronik_config::{ClientAuth, Store, Tls};
 use chronik_env::Disk;
 use chronik_security::key_store::{STORE_BYTES_MAX, StoreContents, StoreError, parse_store};
 use chronik_security::tls::{
-    Expected, InvalidKey, NoTrustedCertificates, OwnKeys, Trust, Verifier,
+    Expected, InvalidKey, NoTrustedCertificates, OwnKeys, Trust, Verifier, names_host,
 };
 use chronik_types::Timestamp;
 use rustls::crypto::{CryptoProvider, aws_lc_rs};
-use rustls::pki_types::CertificateDer;
+use rustls::pki_types::{CertificateDer, UnixTime};
 use rustls::server::NoServerSessionStorage;
 use rustls::{ClientConfig, ServerConfig, SupportedCipherSuite, version};
 use x509_parser::prelude::{FromDer, X509Certificate};
@@ -48,6 +48,12 @@ enum TlsErrorKind {
          extended key usage clientAuth"
     )]
     NotOfNode(String),
+    #[error(
+        "clients would reject this certificate, because it does not name the advertised host {0}"
+    )]
+    OtherHost(String),
+    #[error("the certificate has expired")]
+    Expired,
     #[error(transparent)]
     Tls(#[from] rustls::Error),
 }
@@ -68,6 +74,8 @@ pub(super) struct LoadedTls {
     pub node_rejection: Option<String>,
     /// The certificates that are trusted to issue client certificates.
     pub trusted: HashSet<CertificateDer<'static>>,
+    /// The own certificates.
+    pub own: Vec<CertificateDer<'static>>,
     /// The validity of the own certificate that expires first.
     pub validity: Option<Range<Timestamp>>,
 }
@@ -104,6 +112,7 @@ pub(super) fn build(
         );
     }
     let validity = keys.certificates().filter_map(|der| validity(der)).min_by_key(|time| time.end);
+    let own = keys.certificates().cloned().collect();
     let mut versions = Vec::new();
     versions.extend(settings.versions.tls13.then_some(&version::TLS13));
     versions.extend(settings.versions.tls12.then_some(&version::TLS12));
@@ -148,24 +157,36 @@ pub(super) fn build(
         config.session_storage = Arc::new(NoServerSessionStorage {});
         config.send_tls13_tickets = 0;
     }
-    Ok(LoadedTls { config: Arc::new(config), node_client, node_rejection, trusted, validity })
+    Ok(LoadedTls { config: Arc::new(config), node_client, node_rejection, trusted, own, validity })
 }
 
-/// Checks that new stores do not exclude a node that the `active` ones admit. Its open connections would hide that
-/// until the next restart. A node whose trust store lacks its own issuer cannot tell.
+/// Checks that peers do not reject new stores where they accept the `active` ones. Open connections would hide that
+/// until the next restart. `host` is the advertised one. A node whose trust store lacks its own issuer cannot tell
+/// whether other nodes accept it.
 pub(super) fn check_renewal(
     settings: &Tls,
+    host: &str,
     active: &LoadedTls,
     new: &LoadedTls,
 ) -> Result<(), TlsError> {
-    match (&active.node_rejection, &new.node_rejection) {
-        (None, Some(reason)) => Err(at(
-            &settings.key_store,
-            "ssl.keystore.key",
-            TlsErrorKind::NotOfNode(reason.clone()),
-        )),
-        _ => Ok(()),
-    }
+    let now_ms = i64::try_from(UnixTime::now().as_secs()).unwrap_or(i64::MAX).saturating_mul(1_000);
+    let has_expired =
+        |tls: &LoadedTls| tls.validity.as_ref().is_some_and(|time| time.end.0 < now_ms);
+    let has_host = |tls: &LoadedTls| tls.own.iter().any(|own| names_host(own, host));
+
+    let fault = match (&active.node_rejection, &new.node_rejection) {
+        (None, Some(reason)) => TlsErrorKind::NotOfNode(reason.clone()),
+        _ if has_expired(new) && !has_expired(active) => TlsErrorKind::Expired,
+        _ if has_host(active) && !has_host(new) => TlsErrorKind::OtherHost(host.to_owned()),
+        _ => return Ok(()),
+    };
+    Err(at(&settings.key_store, "ssl.keystore.key", fault))
+}
+
+/// The warning for the start of a node whose certificate is not that of a node.
+pub(super) fn warning_of_node(settings: &Tls, loaded: &LoadedTls) -> Option<TlsError> {
+    let fault = TlsErrorKind::NotOfNode(loaded.node_rejection.clone()?);
+    Some(at(&settings.key_store, "ssl.keystore.key", fault))
 }
 
 fn validity(certificate: &[u8]) -> Option<Range<Timestamp>> {

@@ -312,8 +312,10 @@ async fn unusable_settings_prevent_the_start() {
             "TLS_AES_128_GCM_SHA256",
         ),
     ] {
-        let error =
-            TlsListener::load(Arc::new(settings), None, env().disk).err().unwrap().to_string();
+        let error = TlsListener::load(Arc::new(settings), "localhost", None, env().disk)
+            .err()
+            .unwrap()
+            .to_string();
         assert!(error.contains(message), "{error}");
     }
 }
@@ -322,7 +324,7 @@ async fn unusable_settings_prevent_the_start() {
 fn changed_stores_are_activated_only_if_all_are_valid() {
     let env = env();
     let settings = Arc::new(settings("server.pem", "ca.pem", ClientAuth::Required));
-    let listener = TlsListener::load(settings, None, Arc::clone(&env.disk)).unwrap();
+    let listener = TlsListener::load(settings, "localhost", None, Arc::clone(&env.disk)).unwrap();
     assert!(matches!(listener.reload(), Reload::Unchanged { valid: true }));
     replace(&env, "server.pem", &bytes("server.pem")[..100]);
     replace(&env, "ca.pem", bytes("other-ca.pem"));
@@ -337,12 +339,27 @@ fn changed_stores_are_activated_only_if_all_are_valid() {
 }
 
 #[test]
+fn a_listener_keeps_its_certificate_if_the_new_one_names_another_host() {
+    let env = env();
+    let settings = Arc::new(settings("server.pem", "ca.pem", ClientAuth::None));
+    let load = |host| TlsListener::load(Arc::clone(&settings), host, None, Arc::clone(&env.disk));
+    let (named, unnamed) = (load("localhost").unwrap(), load("alias.example").unwrap());
+
+    replace(&env, "server.pem", bytes("alice.pem"));
+    assert!(matches!(named.reload(), Reload::Invalid(_)));
+    assert!(named.rejection().unwrap().contains("advertised host localhost"));
+    // Its clients do not check the name.
+    assert!(matches!(unnamed.reload(), Reload::Replaced { .. }));
+}
+
+#[test]
 fn a_node_keeps_its_certificate_if_other_nodes_would_reject_the_new_one() {
     let env = env();
     let settings = Arc::new(settings("server.pem", "ca.pem", ClientAuth::Required));
     replace(&env, "ca.pem", &[bytes("ca.pem"), bytes("public-ca.pem")].concat());
     let nodes = Arc::new(["User:localhost".to_owned()].into());
-    let listener = TlsListener::load(settings, Some(nodes), Arc::clone(&env.disk)).unwrap();
+    let listener =
+        TlsListener::load(settings, "localhost", Some(nodes), Arc::clone(&env.disk)).unwrap();
 
     for (store, cause) in [
         ("server-only.pem", "InvalidPurpose"),
@@ -365,7 +382,7 @@ fn a_node_keeps_its_certificate_if_other_nodes_would_reject_the_new_one() {
 async fn clients_of_a_removed_authority_are_disconnected_over_time() {
     let env = env();
     let tls = Arc::new(settings("server.pem", "ca.pem", ClientAuth::Required));
-    let tls = Arc::new(TlsListener::load(tls, None, Arc::clone(&env.disk)).unwrap());
+    let tls = Arc::new(TlsListener::load(tls, "localhost", None, Arc::clone(&env.disk)).unwrap());
     let (connections, metrics) = (OpenConnections::default(), Metrics::default());
     let peer = SocketAddr::from(([127, 0, 0, 1], 1));
     let listener = Arc::clone(&connection_from(0, peer).listener);
@@ -399,7 +416,7 @@ async fn clients_of_a_removed_authority_are_disconnected_over_time() {
 async fn an_acceptor_reports_a_removed_authority_and_no_added_one() {
     let env = env();
     let tls = Arc::new(settings("server.pem", "ca.pem", ClientAuth::Required));
-    let acceptor = TlsAcceptor::load(tls, Arc::clone(&env.disk)).unwrap();
+    let acceptor = TlsAcceptor::load(tls, "localhost", Arc::clone(&env.disk)).unwrap();
     tokio::spawn(acceptor.clone().watch("test"));
     let mut revocation = std::pin::pin!(acceptor.next_revocation(Duration::from_secs(20)));
 

@@ -90,6 +90,12 @@ impl Default for Login {
 }
 
 impl Login {
+    /// The mechanism of the last successful login.
+    #[must_use]
+    pub fn mechanism(&self) -> Option<Mechanism> {
+        self.session.as_ref().map(|session| session.mechanism)
+    }
+
     /// The kind of a frame that looks like this request.
     #[must_use]
     pub fn classify(&self, request: RequestKind, now: Monotonic) -> FrameKind {

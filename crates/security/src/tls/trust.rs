@@ -135,11 +135,11 @@ impl Trust {
             return Err(other(weakness));
         }
 
-        let host_name = match peer {
-            Peer::Server(Some(ServerName::DnsName(_))) => common_name_as_host(&certificate),
-            _ => None,
+        let host = match peer {
+            Peer::Server(host) => host,
+            Peer::Client => None,
         };
-        let restated = EndEntity::new(der, host_name).ok_or(CertificateError::BadEncoding)?;
+        let restated = restate(der, &certificate, host).ok_or(CertificateError::BadEncoding)?;
 
         let identity = self_signed_identity(&certificate);
         let is_trusted_itself = self.certificates.contains(der)
@@ -252,6 +252,31 @@ impl Trust {
     pub fn signature_schemes(&self) -> Vec<SignatureScheme> {
         self.algorithms.supported_schemes()
     }
+}
+
+/// Whether clients accept the names of a certificate for this host name or address.
+#[must_use]
+pub fn names_host(der: &CertificateDer<'_>, host: &str) -> bool {
+    let (Ok((_, certificate)), Ok(host)) =
+        (X509Certificate::from_der(der), ServerName::try_from(host))
+    else {
+        return false;
+    };
+    let Some(restated) = restate(der, &certificate, Some(&host)) else { return false };
+    let parsed = ParsedCertificate::try_from(&restated.der);
+    parsed.and_then(|parsed| verify_server_name(&parsed, &host)).is_ok()
+}
+
+fn restate<'c>(
+    der: &'c CertificateDer<'_>,
+    certificate: &X509Certificate<'_>,
+    host: Option<&ServerName<'_>>,
+) -> Option<EndEntity<'c>> {
+    let host_name = match host {
+        Some(ServerName::DnsName(_)) => common_name_as_host(certificate),
+        _ => None,
+    };
+    EndEntity::new(der, host_name)
 }
 
 fn other(cause: impl std::error::Error + Send + Sync + 'static) -> Error {

@@ -51,6 +51,12 @@ projected:
 {{- compact $names | join "," }}
 {{- end }}
 
+{{- /* The admin listener inherits the TLS of the clients, unless `properties` gives it a scheme. Probes need no TLS. */}}
+{{- define "chronik.adminScheme" -}}
+{{- $stated := regexFind `(?m)^\s*admin\.listener\s*[=:]\s*https?://` (.Values.properties | default "") }}
+{{- regexFind "https?" $stated | default (ternary "https" "http" (hasSuffix "SSL" (toString .Values.protocol))) }}
+{{- end }}
+
 {{- /* The schema registry uses TLS if clients do. Empty if only the listener for clients has a key store. */}}
 {{- define "chronik.registryScheme" -}}
 {{- if not (hasSuffix "SSL" (toString .Values.protocol)) }}http

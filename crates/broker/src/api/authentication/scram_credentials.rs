@@ -14,6 +14,7 @@ use chronik_protocol::messages::{
 use chronik_security::sasl::{ScramCredential, ScramMechanism};
 use chronik_types::ErrorCode;
 
+use crate::api::lockouts;
 use crate::request::context::RequestContext;
 
 /// Time limit, because the request has no timeout field: the default `request.timeout.ms` of Kafka's clients.
@@ -103,7 +104,10 @@ pub(crate) async fn alter(
             credential: Some(credential),
         }
     });
-    let changes: Vec<_> = deletions.chain(upsertions).collect();
+    let mut changes: Vec<_> = deletions.chain(upsertions).collect();
+    let last_administrators = lockouts::last_administrators(ctx, &changes);
+    changes.retain(|change| !last_administrators.contains(&change.user));
+
     let users: BTreeSet<_> = changes.iter().map(|change| change.user.clone()).collect();
     let unknown_user_key = broker.env.rng.bytes::<32>().to_vec();
     let request = AlterScramCredentials { changes, unknown_user_key };
@@ -119,11 +123,17 @@ pub(crate) async fn alter(
             .collect(),
         other => users.into_iter().map(|user| (user, code_of(&other), None)).collect(),
     };
-    let results =
-        results.into_iter().map(|(user, code, message)| AlterUserScramCredentialsResult {
+    let refusals = last_administrators.into_iter().map(|user| {
+        let reason = "No administrator could log in after this deletion. Give another one a password first; \
+                      with an authorizer, it must be in super.users.";
+        (user, ErrorCode::PolicyViolation, Some(reason.to_owned()))
+    });
+    let results = results.into_iter().chain(refusals).map(|(user, code, message)| {
+        AlterUserScramCredentialsResult {
             user: user.into(),
             error_code: code.code(),
             error_message: message.map(Into::into),
-        });
+        }
+    });
     AlterUserScramCredentialsResponse { results: results.collect(), ..Default::default() }
 }

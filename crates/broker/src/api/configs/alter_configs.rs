@@ -18,6 +18,7 @@ use chronik_types::internal_topics::SCHEMAS;
 use chronik_types::{BrokerId, ErrorCode};
 
 use crate::Broker;
+use crate::api::lockouts;
 use crate::node::cordon;
 use crate::request::context::RequestContext;
 
@@ -34,6 +35,13 @@ const DELETE: i8 = 1;
 
 /// Error code and message for one resource.
 type ResourceResult = (ResourceName, ErrorCode, Option<String>);
+
+/// What becomes of the stored values that a request does not name.
+#[derive(Clone, Copy)]
+enum Unnamed {
+    Kept,
+    Removed,
+}
 
 /// Handles AlterConfigs: replaces the whole configuration of a resource.
 pub(crate) async fn replace(
@@ -55,7 +63,7 @@ pub(crate) async fn replace(
         .collect();
     let validate_only = request.validate_only;
     let make = |resources| Request::AlterConfigs(AlterConfigs { resources, validate_only });
-    let responses = alter(ctx, resources, |(name, value)| (name, value), make)
+    let responses = alter(ctx, resources, Unnamed::Removed, |(name, value)| (name, value), make)
         .await
         .into_iter()
         .map(|(resource, code, message)| AlterConfigsResourceResponse {
@@ -94,16 +102,17 @@ pub(crate) async fn incremental(
     let make = |resources| {
         Request::IncrementalAlterConfigs(IncrementalAlterConfigs { resources, validate_only })
     };
-    let responses = alter(ctx, resources, |change| (&change.name, &change.value), make)
-        .await
-        .into_iter()
-        .map(|(resource, code, message)| IncrementalAlterConfigsResourceResponse {
-            error_code: code.code(),
-            error_message: message.map(Into::into),
-            resource_type: resource.resource_type,
-            resource_name: resource.name.into(),
-        })
-        .collect();
+    let responses =
+        alter(ctx, resources, Unnamed::Kept, |change| (&change.name, &change.value), make)
+            .await
+            .into_iter()
+            .map(|(resource, code, message)| IncrementalAlterConfigsResourceResponse {
+                error_code: code.code(),
+                error_message: message.map(Into::into),
+                resource_type: resource.resource_type,
+                resource_name: resource.name.into(),
+            })
+            .collect();
     IncrementalAlterConfigsResponse { responses, ..Default::default() }
 }
 
@@ -111,6 +120,7 @@ pub(crate) async fn incremental(
 async fn alter<C>(
     ctx: &RequestContext,
     resources: Vec<(ResourceName, Vec<C>)>,
+    unnamed: Unnamed,
     name_and_value: fn(&C) -> (&String, &Option<String>),
     make: impl FnOnce(Vec<(ResourceName, Vec<C>)>) -> Request,
 ) -> Vec<ResourceResult> {
@@ -128,7 +138,8 @@ async fn alter<C>(
         let needs_restart =
             || new_static_value(broker, &resource, changes.iter().map(name_and_value));
         let refusal = wrong_node(ctx, &resource).or_else(invalid_adoption).or_else(unknown_dir);
-        match refusal.or_else(needs_restart) {
+        let locks_out = || lockout(ctx, &resource, unnamed, changes.iter().map(name_and_value));
+        match refusal.or_else(needs_restart).or_else(locks_out) {
             Some((code, reason)) => rejected.push((resource, code, Some(reason))),
             None => accepted.push((resource, changes)),
         }
@@ -197,6 +208,36 @@ fn new_static_value<'c>(
     let mut new_values = values.filter(|(name, value)| stored.get(*name) != Some(value));
     let error = new_values.find_map(|(name, value)| check_static_value(file, name, value).err())?;
     Some((error.code, error.message.unwrap_or_default()))
+}
+
+/// The error if the author could not connect after the changes of a node or of the cluster.
+fn lockout<'c>(
+    ctx: &RequestContext,
+    resource: &ResourceName,
+    unnamed: Unnamed,
+    changes: impl Iterator<Item = (&'c String, &'c Option<String>)>,
+) -> Option<(ErrorCode, String)> {
+    let target = match node_of(resource) {
+        Some(node) => ConfigResource::Broker(node),
+        None if resource.resource_type == BROKER && resource.name.is_empty() => {
+            ConfigResource::DefaultBroker
+        }
+        None => return None,
+    };
+
+    let mut values = match unnamed {
+        Unnamed::Kept => ConfigMap::clone(&ctx.broker.image().configs(&target)),
+        Unnamed::Removed => ConfigMap::new(),
+    };
+    for (name, value) in changes {
+        match value {
+            Some(value) => values.insert(name.clone(), value.clone()),
+            None => values.remove(name),
+        };
+    }
+
+    let reason = lockouts::of_connection_limits(ctx, &target, &values)?;
+    Some((ErrorCode::InvalidRequest, reason))
 }
 
 /// The error message if the changes give the topic of the schema registry to the registry.

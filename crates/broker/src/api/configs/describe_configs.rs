@@ -232,7 +232,7 @@ fn entry(
 ) -> DescribeConfigsResourceResult<'static> {
     let key = effective.key;
     let sensitive = key.is_sensitive();
-    let shown = |value: &str| (!sensitive).then(|| value.to_owned().into());
+    let shown = |value: &str| key.shown(value).map(Into::into);
     let (synonyms, source) = effective.described();
     let synonyms = synonyms.into_iter().map(|synonym| DescribeConfigsSynonym {
         name: synonym.name.into(),
@@ -259,7 +259,7 @@ fn listener_entry(
 ) -> Option<DescribeConfigsResourceResult<'static>> {
     let key = keys::broker_key(name)?;
     let (value, source) = values.first()?;
-    let shown = |value: &str| (!key.is_sensitive()).then(|| value.to_owned().into());
+    let shown = |value: &str| key.shown(value).map(Into::into);
     let synonyms = values.iter().map(|(value, source)| DescribeConfigsSynonym {
         name: name.to_owned().into(),
         value: shown(value),

@@ -56,6 +56,7 @@ fn an_address_for_other_hosts_is_an_exposure_without_login_or_encryption() {
     };
     let http = "schema.registry.listener=:8081";
     assert_eq!(kinds(&[http]), "open_listener");
-    assert_eq!(kinds(&[SASL, http]), "plain_passwords");
+    assert_eq!(kinds(&[SASL, "schema.registry.listener=http://:8081"]), "plain_passwords");
+    assert_eq!(kinds(&[SASL, http]), "");
     assert_eq!(kinds(&[SASL, HTTPS]), "");
 }

@@ -73,12 +73,12 @@ fn client_certificates_are_requested_with_sasl_only_for_the_listener_itself() {
     let client_auth = |prefix: &str| {
         let config = from_file(&format!(
             "listeners=SASL_SSL://localhost:9092\nsasl.enabled.mechanisms=SCRAM-SHA-256\n\
-             ssl.keystore.location=/a\nssl.truststore.location=/a\n{prefix}ssl.client.auth=required"
+             ssl.keystore.location=/a\nssl.truststore.location=/a\n{prefix}ssl.client.auth=requested"
         ));
         config.listeners[0].tls.as_ref().unwrap().client_auth
     };
     assert_eq!(client_auth(""), ClientAuth::None);
-    assert_eq!(client_auth("listener.name.sasl_ssl."), ClientAuth::Required);
+    assert_eq!(client_auth("listener.name.sasl_ssl."), ClientAuth::Requested);
 }
 
 #[test]
@@ -199,6 +199,6 @@ fn checks_that_would_vanish_prevent_the_start() {
         assert_eq!(errors.lines().count(), 1, "{setting}: {errors}");
     }
     from_file(&format!("{TOKENS}{OF_TOKENS}{module} clientId=a unsecuredLoginStringClaim_sub=b;"));
-    let config = from_file(&format!("{TOKENS}listener.name.sasl_plaintext.OAUTHBEARER.{module};"));
-    assert!(config.notices.iter().any(|notice| notice.contains("(in lower case)")));
+    let errors = errors_of(&format!("{TOKENS}listener.name.sasl_plaintext.OAUTHBEARER.{module};"));
+    assert!(errors.contains("(in lower case)"), "{errors}");
 }

@@ -62,8 +62,8 @@ fn azure_and_google_need_one_complete_source_of_credentials() {
         let errors = errors_of(&file(keys));
         assert!(errors.contains(message) && !errors.contains("hush"), "{keys}: {errors}");
     }
-    let google = from_file(&file("url=gs://b/p key.file=/key.json kms.key=k"));
-    assert!(google.notices.concat().contains("remote.log.storage.kms.key"));
+    let google = from_file(&file("url=gs://b/p key.file=/key.json region=r"));
+    assert!(google.notices.concat().contains("remote.log.storage.region"));
     assert!(matches!(bucket_of(google).service, Service::Google { key_file: Some(_) }));
 }
 

@@ -45,6 +45,11 @@ fn scheme(url: &str) -> &str {
 }
 
 pub(super) fn report_unused(values: &mut Values<'_>, url: &str) {
+    if !["", "s3"].contains(&scheme(url)) && values.set_text(KMS_KEY).is_some() {
+        let reason = "only S3 encrypts objects with this key; configure the encryption in the store, and remove the key";
+        values.reject(KMS_KEY, reason.to_owned());
+    }
+
     let unused =
         KEYS.iter().filter(|(key, schemes)| values.is_set(key) && !schemes.contains(&scheme(url)));
     let keys = Vec::from_iter(unused.map(|(key, _)| *key)).join(", ");
