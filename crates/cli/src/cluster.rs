@@ -3,6 +3,7 @@
 mod can_stop;
 mod drain;
 mod health;
+pub(crate) mod init;
 mod rebalance;
 mod remove;
 pub(crate) mod show;
@@ -34,6 +35,8 @@ pub(crate) const HIDDEN_PARTITIONS: &str =
 /// A command for a cluster.
 #[derive(Debug, Subcommand)]
 pub enum ClusterCommand {
+    /// Write the files of a cluster with TLS, logins and ACLs: one folder for each machine
+    Init(init::InitArgs),
     /// Print nodes, roles, leader, term, lag and under-replicated partitions
     Status {
         /// Repeat every 2 seconds, or at this interval
@@ -76,6 +79,7 @@ pub struct Change {
 
 pub(crate) async fn run(context: &Context, command: &ClusterCommand) -> Result<()> {
     match command {
+        ClusterCommand::Init(args) => init::run(&context.env, &context.output, args),
         ClusterCommand::Status { watch: interval } => {
             let client = context.client().await?;
             watch(context, *interval, async || {

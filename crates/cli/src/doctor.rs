@@ -3,6 +3,7 @@
 mod archive;
 mod bundle;
 mod network;
+mod production;
 mod registry;
 mod rights;
 mod safety;
@@ -178,6 +179,7 @@ async fn check_cluster(
     let down = &problems::down_nodes(problems);
     network::check_brokers(context, client, down, report).await?;
     safety::check(client, problems, report, unchecked).await?;
+    production::check(client, down, report, unchecked).await?;
     // Kafka keeps some features disabled by default.
     let versions = Right::DESCRIBE_CLUSTER.look_up(client, versions::read(client)).await;
     if let Some(versions) = versions.or_note("the versions", unchecked)

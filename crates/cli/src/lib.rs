@@ -228,6 +228,10 @@ pub fn run(global: &Global, command: &Command) -> Exit {
     }
     let result = match command {
         Command::Profile(args) => profile_command::run(global, args),
+        // It needs no cluster, so a wrong profile must not stop it.
+        Command::Cluster(cluster::ClusterCommand::Init(args)) => {
+            cluster::init::run(&chronik_env::Env::real(), &Output::new(global), args)
+        }
         Command::Login(args) => block_on(login::log_in(global, args)),
         Command::Logout => block_on(login::log_out(global)),
         Command::Dev(args) => block_on(dev::run(global, args)),

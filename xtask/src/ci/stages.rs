@@ -70,7 +70,12 @@ pub const SUITES: &[Stage] = &[
     suite("cluster", "tests/cluster/run --test check --test production", &["programs", "clients"]),
     suite("monitoring", "tests/monitoring/run", &["programs", "monitoring", "promtool"]),
     suite("fixture", "tests/packages/run fixture", &["clients"]),
-    suite("secure", "tests/cluster/run --test secure", &["programs", "pytest"]).privileged(),
+    suite(
+        "secure",
+        "tests/cluster/run --test secure --test three_machines",
+        &["programs", "pytest", "promtool"],
+    )
+    .privileged(),
 ];
 
 pub const RELEASE: Stage = Stage::new("release", 60, "cargo build --release");

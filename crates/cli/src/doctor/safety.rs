@@ -84,11 +84,6 @@ pub(super) async fn check(
         let help = "Give super users a name that the provider cannot issue, such as local/admin.";
         report.warning(finding, help)?;
     }
-    if is_secured(&settings) && has_open_metrics(&settings) {
-        let finding = "/metrics names topics and groups to any host without a login";
-        report
-            .warning(finding, "Set admin.metrics.login.enable=true, and give Prometheus a user.")?;
-    }
     Ok(())
 }
 
@@ -96,16 +91,6 @@ pub(super) async fn check(
 fn reads_only_from_leaders(settings: &[Setting]) -> bool {
     let selector = settings.iter().find(|setting| setting.key == "replica.selector.class");
     selector.is_some_and(|setting| setting.value.as_deref().unwrap_or_default().is_empty())
-}
-
-/// Whether the broker checks logins, certificates or rights.
-fn is_secured(settings: &[Setting]) -> bool {
-    settings.iter().any(|Setting { key, value, .. }| {
-        let value = value.as_deref().unwrap_or_default();
-        (key.ends_with("ssl.client.auth") && value == "required")
-            || (["authorizer.class.name", "sasl.enabled.mechanisms"].contains(&key.as_str())
-                && !value.is_empty())
-    })
 }
 
 /// The finding if a user of the identity provider can have the name of a super user.
@@ -133,26 +118,14 @@ fn super_users_of_provider(settings: &[Setting]) -> Option<String> {
     })
 }
 
-/// Whether other hosts can read the metrics of a node of Chronik without a login.
-fn has_open_metrics(settings: &[Setting]) -> bool {
-    let value = |key| chronik_admin::settings::value(settings, key).unwrap_or_default().trim();
-    let address = value("admin.listener").rsplit("://").next().unwrap_or_default();
-    address.rsplit_once(':').is_some_and(|(host, _)| !is_loopback(host))
-        && value("admin.metrics.enable").eq_ignore_ascii_case("true")
-        && value("admin.metrics.login.enable").eq_ignore_ascii_case("false")
-}
-
-fn is_loopback(host: &str) -> bool {
+pub(super) fn is_loopback(host: &str) -> bool {
     let address = host.trim_matches(['[', ']']).parse::<std::net::IpAddr>();
     host == "localhost" || address.is_ok_and(|ip| ip.is_loopback())
 }
 
-/// Listeners for clients that accept other hosts without authentication, or receive passwords without encryption.
-fn open_listeners(settings: &[Setting]) -> Vec<String> {
-    let value = |key: &str| {
-        let found = settings.iter().find(|setting| setting.key == key);
-        found.and_then(|setting| setting.value.as_deref()).unwrap_or_default()
-    };
+/// The names and protocols of the listeners for clients that other hosts can reach.
+pub(super) fn public_listeners(settings: &[Setting]) -> Vec<(&str, String)> {
+    let value = |key: &str| chronik_admin::settings::value(settings, key).unwrap_or_default();
     let protocol = |name: &str| {
         let mut pairs = value("listener.security.protocol.map").split(',');
         let found = pairs.find_map(|pair| {
@@ -165,31 +138,35 @@ fn open_listeners(settings: &[Setting]) -> Vec<String> {
         let mut names = value("controller.listener.names").split(',');
         names.any(|controller| controller.trim().eq_ignore_ascii_case(name))
     };
-    let has_client_certificates = |name: &str| {
-        let own = format!("listener.name.{}.ssl.client.auth", name.to_lowercase());
-        let own = settings.iter().find(|setting| setting.key == own);
-        let own = own.and_then(|setting| setting.value.as_deref());
-        own.unwrap_or_else(|| value("ssl.client.auth")) == "required"
-    };
-    let receives_passwords = || value("sasl.enabled.mechanisms").contains("PLAIN");
-    let finding = |listener: &str| {
+
+    let listeners = value("listeners").split(',').filter_map(|listener| {
         let (name, address) = listener.trim().split_once("://")?;
         let (host, _) = address.rsplit_once(':')?;
-        if is_loopback(host) || is_controller(name) {
-            return None;
-        }
-        match protocol(name).as_str() {
-            "PLAINTEXT" => Some(format!("listener {name} accepts any host without a login")),
-            "SSL" if !has_client_certificates(name) => {
-                Some(format!("listener {name} accepts any host without a login or certificate"))
-            }
-            "SASL_PLAINTEXT" if receives_passwords() => {
-                Some(format!("listener {name} receives passwords without encryption"))
-            }
-            _ => None,
-        }
+        (!is_loopback(host) && !is_controller(name)).then(|| (name, protocol(name)))
+    });
+    listeners.collect()
+}
+
+/// Listeners for clients that accept other hosts without authentication, or receive passwords without encryption.
+fn open_listeners(settings: &[Setting]) -> Vec<String> {
+    let value = |key: &str| chronik_admin::settings::value(settings, key);
+    let has_client_certificates = |name: &str| {
+        let own = format!("listener.name.{}.ssl.client.auth", name.to_lowercase());
+        value(&own).or_else(|| value("ssl.client.auth")) == Some("required")
     };
-    value("listeners").split(',').filter_map(finding).collect()
+    let receives_passwords = value("sasl.enabled.mechanisms").unwrap_or_default().contains("PLAIN");
+
+    let finding = |(name, protocol): (&str, String)| match protocol.as_str() {
+        "PLAINTEXT" => Some(format!("listener {name} accepts any host without a login")),
+        "SSL" if !has_client_certificates(name) => {
+            Some(format!("listener {name} accepts any host without a login or certificate"))
+        }
+        "SASL_PLAINTEXT" if receives_passwords => {
+            Some(format!("listener {name} receives passwords without encryption"))
+        }
+        _ => None,
+    };
+    public_listeners(settings).into_iter().filter_map(finding).collect()
 }
 
 /// Settings of a broker that can lose records, with the command that changes them.

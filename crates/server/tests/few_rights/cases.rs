@@ -22,8 +22,8 @@ const CASES: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/tests/few_rights/cases
 
 const REPETITIONS: usize = 2;
 
-/// These commands run a node, and use no login. `console` serves the routes, and `top` has a check of its own.
-const WITHOUT_CASE: [&str; 4] = ["start", "dev", "console", "top"];
+/// These commands run a node or write its files, and use no login. `console` serves the routes, and `top` has a check of its own.
+const WITHOUT_CASE: [&str; 5] = ["start", "dev", "cluster init", "console", "top"];
 
 const FILES: [(&str, &str); 6] = [
     ("sink.properties", NEW_CONNECTOR),

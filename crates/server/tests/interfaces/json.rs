@@ -192,7 +192,7 @@ const NOT_RUN: &str = "\
     dev, group delete, group forget, healthcheck, journal inspect, journal skip, login, logout, manual, \
     mirror delete, mirror follow, mirror resume, mirror resync, partition elect, \
     partition accept-loss, partition drain-dir, partition move-dir, quorum inspect, quorum recover, \
-    partition move, profile delete, profile import, profile set, profile use, \
+    cluster init, partition move, profile delete, profile import, profile set, profile use, \
     role add, role create, role delete, role remove, \
     quota set, quota unset, schema delete, schema import, start, table drop, table give-up, table rebuild, tier give-up, tier restore, top, topic alter, topic trim, user create, \
     transaction abort, transaction describe, user block, user delete, user password, user unblock, version";

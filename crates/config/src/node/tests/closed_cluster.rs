@@ -1,4 +1,4 @@
-//! What follows for the other listeners once clients need TLS or a login, and protections that would have no effect.
+//! Consequences of TLS and logins for the other listeners, and protections that would have no effect.
 
 use super::*;
 use crate::{ClientAuth, MetricsLogin, Store};
