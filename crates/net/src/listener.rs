@@ -38,9 +38,11 @@ impl Listener {
         sockets: ListenOptions,
         env: &Env,
     ) -> Result<Self, BindError> {
+        // Nodes accept each other by their subjects, so the certificate of a controller needs no host.
+        let host = if options.controller { "" } else { options.advertised_host.as_str() };
         let load = |tls| {
             let (nodes, disk) = (options.nodes.clone(), Arc::clone(&env.disk));
-            TlsListener::load(Arc::clone(tls), &options.advertised_host, nodes, disk).map(Arc::new)
+            TlsListener::load(Arc::clone(tls), host, nodes, disk).map(Arc::new)
         };
         let tls = options.tls.as_ref().map(load).transpose();
         let tls = tls.map_err(|error| BindError::tls(options, error))?;

@@ -230,7 +230,7 @@ fn connection_limits_are_changed_at_runtime() {
     let limit = IncrementalAlterConfigsAlterableConfig {
         name: "max.connections.per.ip.overrides".into(),
         config_operation: 0,
-        value: Some("127.0.0.1:0".into()),
+        value: Some("127.0.0.1:1".into()),
     };
     let resource = IncrementalAlterConfigsResource {
         resource_type: 4,
@@ -241,6 +241,8 @@ fn connection_limits_are_changed_at_runtime() {
     multi_threaded(async {
         let cluster = Cluster::start(1, &[]).await;
         let node = cluster.node(1);
+        let address = node.running.listeners()[0].address;
+        let _only_connection = tokio::net::TcpStream::connect(address).await.unwrap();
         assert_eq!(node.call(1, &change).await.responses[0].error_code, 0);
         while node.call_on("PLAINTEXT", 0, &ApiVersionsRequest::default()).await.is_some() {}
         cluster.stop().await;

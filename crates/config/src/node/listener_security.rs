@@ -13,7 +13,10 @@ use super::{
     values::Values,
 };
 use chronik_config_keys::{broker_key, listener_key};
-use chronik_security::{jaas::Section, sasl::Mechanism};
+use chronik_security::{
+    jaas::Section,
+    sasl::{Mechanism, TokenRules},
+};
 
 const PROTOCOLS: &str = "listener.security.protocol.map";
 const CLIENT_AUTH: &str = "ssl.client.auth";
@@ -235,6 +238,10 @@ pub(super) fn check_client_certificates(
 
 /// Rejects a listener at which a token would lose its groups, and so pass the entries that deny them access.
 pub(super) fn check_groups_claims(values: &mut Values<'_>, listeners: &[Listener]) {
+    // A listener without an expected issuer accepts each one.
+    let shares_issuer = |a: &TokenRules, b: &TokenRules| {
+        a.issuer.as_ref().zip(b.issuer.as_ref()).is_none_or(|(a, b)| a == b)
+    };
     let with_tokens = listeners.iter().filter_map(|listener| {
         Some((&listener.name, &listener.sasl.as_ref()?.identity_provider.as_ref()?.rules))
     });
@@ -242,7 +249,7 @@ pub(super) fn check_groups_claims(values: &mut Values<'_>, listeners: &[Listener
     for (name, rules) in with_tokens.clone().filter(|(_, rules)| rules.groups_claim.is_none()) {
         let mut others = with_tokens.clone();
         let with_groups =
-            others.find(|(_, other)| other.groups_claim.is_some() && other.issuer == rules.issuer);
+            others.find(|(_, other)| other.groups_claim.is_some() && shares_issuer(other, rules));
         if let Some((other, _)) = with_groups {
             let reason = format!(
                 "listener {other} reads the groups of tokens, but listener {name} would ignore the ACLs that deny \

@@ -33,7 +33,7 @@ pub(crate) enum TlsHandshakeError {
 /// The TLS settings and the active configuration of a listener.
 pub(crate) struct TlsListener {
     settings: Arc<Tls>,
-    /// The name or address at which clients connect.
+    /// The name or address at which clients connect; empty if they do not check it.
     advertised_host: String,
     /// The principals of other nodes, if they authenticate with certificates.
     nodes: Option<Arc<BTreeSet<String>>>,

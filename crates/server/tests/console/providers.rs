@@ -59,6 +59,8 @@ fn no_token_logs_in_through_a_listener_that_ignores_its_groups() {
         listeners.as_str(),
         "listener.security.protocol.map=SASL_PLAINTEXT:SASL_PLAINTEXT,STAFF:SASL_PLAINTEXT",
         "listener.name.staff.sasl.oauthbearer.groups.claim.name=groups",
+        // With the same issuer, the node would not start.
+        "listener.name.sasl_plaintext.sasl.oauthbearer.expected.issuer=https://other.example",
         "authorizer.class.name=org.apache.kafka.metadata.authorizer.StandardAuthorizer",
         "super.users=User:alice",
     ]);
