@@ -133,6 +133,8 @@ impl TierPlan {
         let nodes = if rng.chance(0.5) { 1 } else { 3 };
         let mut plan = Plan::drawn(rng, first_node..first_node + nodes, Some(Vec::new()));
         plan.add_store(rng);
+        // The backup of a mirror's source has ACLs, and the checks read without a login.
+        plan.settings += "\nauthorizer.class.name=";
         Plan { uses_topic: is_compared, ..plan }
     }
 }
