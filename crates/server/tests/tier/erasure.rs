@@ -97,15 +97,15 @@ fn an_erasure_compares_json_and_counts_what_may_remain() {
 #[test]
 fn trimmed_records_leave_their_segment_and_their_object_although_later_ones_stay() {
     let store = Store::new("erase-trimmed");
-    // After the first upload, which is due at once, only `tier sync` uploads. One batch is on both sides of the trim.
+    // The first upload can come at any time. One batch, and so one object, has the records on both sides of the trim.
     let intervals = ["journal.erase.interval.ms=1000", "remote.log.upload.interval.ms=3600000"];
     let site = store.start("erase-trimmed", &[&intervals[..], &[super::BACKUP]].concat());
     site.run("topic create people -c retention.ms=365d -c compression.type=uncompressed");
-    site.run("produce people first-to-erase && chronik tier sync");
-    crate::single_requests::produce_batch(&site, "people", &["second-to-erase", "kept"]);
+    let values = ["first-to-erase", "second-to-erase", "kept"];
+    crate::single_requests::produce_batch(&site, "people", &values);
     crate::transactions::transact(&site.node, "shop", ("people", "aborted"), 0, || Some(false));
     site.run("tier sync && chronik produce people last && chronik tier sync");
-    let old_objects: [String; 2] = files_with(&store.0.0, "-to-erase").try_into().unwrap();
+    let [old_object] = files_with(&store.0.0, "-to-erase").try_into().unwrap();
 
     site.run("topic trim people --before 2 --yes && chronik topic alter people -c segment.ms=1000");
 
@@ -114,7 +114,7 @@ fn trimmed_records_leave_their_segment_and_their_object_although_later_ones_stay
     wait_for("the copy", || files_with(&store.0.0, "kept"), |objects| objects.len() == 2);
     site.run("produce people sync && chronik tier sync");
     // The collector would do this after the delete delay, which is at least an hour.
-    old_objects.iter().for_each(|object| fs::remove_file(object).unwrap());
+    fs::remove_file(old_object).unwrap();
     assert_eq!(files_with(&store.0.0, "-to-erase"), [""; 0]);
     let committed = "--all --committed -q -f '%o %s,'";
     assert_eq!(site.run(&format!("consume people {committed}")), "2 kept,5 last,6 sync,");
