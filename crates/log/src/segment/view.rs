@@ -261,8 +261,13 @@ impl SegmentView {
         if self.epochs.contradicts(first.leader_epoch, first.last_offset()) {
             return Err(DiskError::corrupt(&path, at, "the leader epoch of the batch is wrong"));
         }
+        if first.last_offset() >= limit.end {
+            // A damaged last offset looks the same, and its readers would wait for these records forever.
+            scan.confirm(at, &first)?;
+            return Ok(Some(fetched));
+        }
         let first_bytes = first.batch_bytes as usize;
-        if first.last_offset() >= limit.end || !fetched.fits(first_bytes, limit) {
+        if !fetched.fits(first_bytes, limit) {
             return Ok(Some(fetched));
         }
         let len = self.read_length(viewed, at, first_bytes, limit.max_bytes)?;

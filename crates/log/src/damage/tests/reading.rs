@@ -1,5 +1,6 @@
 //! Tests of reads of a log that stays damaged.
 
+use chronik_protocol::batch::HEADER_BYTES;
 use chronik_types::Timestamp;
 
 use super::*;
@@ -71,6 +72,28 @@ fn all_records_before_the_damage_are_readable() {
             let stable_end = readable_end(&log, &intact, Visibility::Stable);
             let expected = stable_end_of(&generated, first)..=damage_start;
             assert!(expected.contains(&stable_end), "{case}: {stable_end} not in {expected:?}");
+        }
+    }
+}
+
+#[test]
+fn a_wrong_bit_in_a_header_never_looks_like_the_end_of_the_records() {
+    let generated = generated(1);
+    let intact = restart(replica(1, &generated, false), CrashKind::Process);
+    let log = restart(replica(1, &generated, false), CrashKind::Process);
+
+    // In the last leader epoch, no later epoch reveals a last offset that is too high.
+    let (last_header, last_batch) = &generated.batches[BATCHES - 1];
+    let (path, bytes) = files(&log, ".log").pop().unwrap();
+    let header_start = bytes - last_batch.len() as u64;
+    assert_eq!(readable_end(&log, &intact, Visibility::Replicated), generated.end);
+
+    for at in header_start..header_start + HEADER_BYTES as u64 {
+        for bit in [0x01, 0x40] {
+            log.disk.flip_bits(&path, at, bit).unwrap();
+            let end = readable_end(&log, &intact, Visibility::Replicated);
+            assert_eq!(end, last_header.base_offset, "bit {bit:#x} at {at}");
+            log.disk.flip_bits(&path, at, bit).unwrap();
         }
     }
 }
