@@ -15,53 +15,77 @@ use chronik_types::{Monotonic, Offset};
 
 use super::Tier;
 use super::error::RoundError;
-use super::leader::replace;
+use super::leader::{LeaderTier, replace};
 use super::repair::{self, NO_OFFSETS, Repair};
 use super::writer::{Content, Writer};
 
 /// The longest wait before an object is copied. A start that advances steadily has left the object by then.
 const WAIT_MAX: Duration = Duration::from_secs(3_600);
 
-/// The first object of a tier, while it has deleted records.
+/// What a leader knows about the first object of its tier.
 #[derive(Clone, Copy)]
-pub(super) struct TrimmedObject {
-    random: u64,
-    since: Monotonic,
+pub(super) enum FirstObject {
+    /// It may have had deleted records since this time.
+    Suspected { random: u64, since: Monotonic },
+    /// It has no records below this log start offset.
+    Clean { random: u64, log_start: i64 },
 }
 
-fn trimmed_object(pointer: &TierPointer) -> Option<TierObject> {
-    pointer
-        .oldest
-        .filter(|oldest| oldest.first < pointer.log_start && pointer.log_start < oldest.end)
+/// The first object, if it may have deleted records. Only its trailer tells, because retention can store its entry
+/// without the offsets below the log start.
+fn suspected_object(pointer: &TierPointer) -> Option<TierObject> {
+    let has_start = |oldest: &TierObject| (oldest.first..oldest.end).contains(&pointer.log_start);
+    pointer.oldest.filter(has_start).filter(|_| pointer.log_start > 0)
 }
 
-/// Updates what the leader has `seen`. Returns whether the first object has kept deleted records for long enough.
-pub(super) fn is_due(tier: &Tier, partition: &Partition, seen: &mut Option<TrimmedObject>) -> bool {
+/// Updates what the leader has `seen`. Returns whether the first object has been suspected for long enough.
+pub(super) fn is_due(tier: &Tier, partition: &Partition, seen: &mut Option<FirstObject>) -> bool {
     let now = tier.core.now();
     let pointer = repair::repairable(tier, partition);
-    let object = pointer.as_deref().and_then(trimmed_object);
+    let object = pointer.as_deref().and_then(suspected_object);
     let Some((pointer, object)) = pointer.zip(object) else {
         *seen = None;
         return false;
     };
 
-    let earlier = seen.filter(|seen| seen.random == object.random);
-    let since =
-        seen.insert(earlier.unwrap_or(TrimmedObject { random: object.random, since: now })).since;
+    let since = match *seen {
+        Some(FirstObject::Clean { random, log_start })
+            if random == object.random && log_start == pointer.log_start =>
+        {
+            return false;
+        }
+        Some(FirstObject::Suspected { random, since }) if random == object.random => since,
+        _ => now,
+    };
+    *seen = Some(FirstObject::Suspected { random: object.random, since });
+
     let segment_time = Duration::from_millis(partition.settings().log.segment_ms.unsigned_abs());
     // A repair comes first, because the new list needs the old ones.
     now.since(since) >= segment_time.min(WAIT_MAX) && tier.objects.damage_of(&pointer).is_empty()
 }
 
-/// Replaces the first object by one without the deleted records.
-pub(super) async fn run(tier: &Tier, partition: &Arc<Partition>) -> Result<(), RoundError> {
-    let Some(old) = repair::repairable(tier, partition) else { return Ok(()) };
-    if trimmed_object(&old).is_none() {
-        return Ok(());
+/// Replaces the first object by one without the deleted records, if it has any.
+pub(super) async fn run(tier: &Tier, led: &LeaderTier) -> Result<(), RoundError> {
+    let Some(pointer) = repair::repairable(tier, &led.partition) else { return Ok(()) };
+    let Some(object) = suspected_object(&pointer) else { return Ok(()) };
+
+    let trailer = tier.objects.trailer(led.partition.tp, object).await?;
+    if trailer.blocks.first().is_some_and(|block| block.first < pointer.log_start) {
+        return replace_first(tier, &led.partition, &pointer).await;
     }
 
+    let clean = FirstObject::Clean { random: object.random, log_start: pointer.log_start };
+    led.state.lock().first_object = Some(clean);
+    Ok(())
+}
+
+async fn replace_first(
+    tier: &Tier,
+    partition: &Arc<Partition>,
+    old: &TierPointer,
+) -> Result<(), RoundError> {
     // Only the list of the newest object and those of the first one are read. The others stay entries of the new list.
-    let mut objects = Objects::new(&old, old.log_start);
+    let mut objects = Objects::new(old, old.log_start);
     while let Some(list) = objects.first().filter(|entry| entry.is_list) {
         objects.expand(&*tier.objects.trailer(partition.tp, list).await?);
     }
@@ -71,7 +95,7 @@ pub(super) async fn run(tier: &Tier, partition: &Arc<Partition>) -> Result<(), R
     };
     objects.skip();
 
-    let mut repair = Repair::new(tier, partition, &old, NO_OFFSETS);
+    let mut repair = Repair::new(tier, partition, old, NO_OFFSETS);
     repair.load_transactions(first.first).await?;
     repair.put(rest_of(tier, partition, first).await?, &first);
     let oldest = repair.entries.first().copied();

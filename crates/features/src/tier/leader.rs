@@ -60,7 +60,7 @@ pub(super) struct LeaderTierState {
     pub checked_losses: u64,
     /// The damaged offsets that the last repair could not replace.
     pub unrepaired: Vec<Range<i64>>,
-    trimmed: Option<erasure::TrimmedObject>,
+    pub first_object: Option<erasure::FirstObject>,
 }
 
 /// The work of one round.
@@ -256,7 +256,7 @@ fn next_round(tier: &Tier, led: &LeaderTier) -> Option<Round> {
     }
 
     let local_limit = retains.then_some(local_limit);
-    let erases = retains && is_owner && erasure::is_due(tier, partition, &mut state.trimmed);
+    let erases = retains && is_owner && erasure::is_due(tier, partition, &mut state.first_object);
     Some(Round::Maintain(Maintenance { check, repairs, local_limit, erases, uploads }))
 }
 
@@ -297,7 +297,7 @@ async fn maintain(tier: &Arc<Tier>, led: &LeaderTier, due: Maintenance) -> Resul
         led.state.lock().retention_at = Monotonic::default();
     }
 
-    let erased = if due.erases { erasure::run(tier, &led.partition).await } else { Ok(()) };
+    let erased = if due.erases { erasure::run(tier, led).await } else { Ok(()) };
     let uploaded = if due.uploads { upload::run(tier, led).await } else { Ok(()) };
     repaired.and(checked).and(retained).and(erased).and(uploaded)
 }

@@ -125,6 +125,24 @@ fn trimmed_records_leave_their_segment_and_their_object_although_later_ones_stay
 }
 
 #[test]
+fn a_trim_beyond_the_first_object_erases_the_start_of_the_next() {
+    let store = Store::new("erase-second");
+    let site =
+        store.start("erase-second", &["remote.log.upload.interval.ms=3600000", super::BACKUP]);
+    site.run("topic create people -c retention.ms=365d -c compression.type=uncompressed");
+    site.run("produce people first && chronik tier sync");
+    crate::single_requests::produce_batch(&site, "people", &["to-erase", "kept"]);
+    site.run("tier sync && chronik produce people last && chronik tier sync");
+    let [old_object] = files_with(&store.0.0, "to-erase").try_into().unwrap();
+
+    site.run("topic trim people --before 2 --yes && chronik topic alter people -c segment.ms=1000");
+
+    wait_for("the copy", || files_with(&store.0.0, "kept"), |objects| objects.len() == 2);
+    assert_eq!(files_with(&store.0.0, "to-erase"), [old_object]);
+    assert_eq!(site.run("consume people --all -q -f '%o %s,'"), "2 kept,3 last,");
+}
+
+#[test]
 fn a_node_deletes_the_log_of_a_topic_that_was_deleted_without_it_and_reports_other_orphans() {
     let mut cluster = crate::program::Cluster::start("missed-deletion", &[]);
     cluster.run("topic create gone moved -p 1 -r 3");
