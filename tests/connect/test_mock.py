@@ -19,7 +19,7 @@ REBALANCE = {
 
 
 class WorkerHandler(Handler):
-    do_PUT = do_PATCH = Handler.handle_request
+    do_PUT = do_PATCH = do_DELETE = Handler.handle_request
 
 
 class MockWorker(Server):
@@ -244,6 +244,28 @@ def test_a_connector_that_can_be_paused_is_not_resumed(nodes, worker, state):
 
     assert "nothing was changed" in output
     assert all(request.startswith("GET ") for request in worker.requests)
+
+
+def test_a_reset_outlasts_the_restart_of_a_connector(nodes, worker):
+    stopped, unassigned = ({"connector": {"state": state}} for state in ("STOPPED", "UNASSIGNED"))
+    worker.add_connector(stopped)
+    worker.routes["GET /connectors/old/status"] = [ok(unassigned)] * 5 + [ok(stopped)]
+    worker.routes["DELETE /connectors/old/offsets"] = [ok({})]
+
+    nodes.chronik("connector", "reset", "old", "--yes", connect=worker.url)
+
+    assert "DELETE /connectors/old/offsets" in worker.requests
+
+
+def test_a_creation_waits_until_the_worker_knows_the_connector(nodes, worker, tmp_path):
+    worker.add_connector({"connector": {"state": "STOPPED"}})
+    known = worker.routes.pop("GET /connectors/old")
+    worker.routes["POST /connectors"] = [ok({})]
+    worker.effects["POST /connectors"] = {"GET /connectors/old": [refusal(404, "Connector old not found"), *known]}
+    file = tmp_path / "old.json"
+    file.write_text(json.dumps({"name": "old", "config": CONFIG, "initial_state": "STOPPED"}))
+
+    assert "STOPPED" in nodes.chronik("connector", "create", file, connect=worker.url)
 
 
 def test_an_interrupted_reset_restores_the_state(nodes, worker):

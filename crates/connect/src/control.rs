@@ -9,7 +9,7 @@ use super::{
     Cluster, ConnectorHealth, ConnectorSummary, Result,
     client::connector_path,
     secrets::Secrets,
-    state::{PAUSED, RUNNING, STOPPED},
+    state::{Entry, PAUSED, RUNNING, STOPPED},
 };
 
 /// Limit of the wait for a state.
@@ -107,6 +107,24 @@ impl Cluster {
                 since = clock.monotonic();
                 summary = next;
             }
+        }
+    }
+
+    /// Reads a connector until `is_outdated` is false, for at most [`STEADY_TIME`]. A worker learns of a change through a
+    /// topic, and so after the response to that change.
+    pub(super) async fn current_entry(
+        &self,
+        name: &str,
+        is_outdated: impl Fn(&Result<Entry>) -> bool,
+    ) -> Result<Entry> {
+        let clock = &self.env().clock;
+        let deadline = clock.monotonic().after(STEADY_TIME);
+        loop {
+            let entry = self.entry(name).await;
+            if !is_outdated(&entry) || clock.monotonic() >= deadline {
+                return entry;
+            }
+            sleep(POLL_PAUSE).await;
         }
     }
 

@@ -18,7 +18,7 @@ use super::{
     Action, Cluster, ConnectorSummary, Error, Result,
     client::connector_path,
     secrets::Secrets,
-    state::{PAUSED, RUNNING, STOPPED},
+    state::{Entry, PAUSED, RUNNING, STOPPED, UNASSIGNED},
 };
 
 /// The attempts of a change. The consumers of a sink can leave their group after it has reported its stop.
@@ -203,7 +203,11 @@ impl Cluster {
         change: &OffsetChange,
         interruption: impl Future<Output = ()>,
     ) -> Result<ChangedOffsets> {
-        let entry = self.entry(name).await?;
+        // A connector is unassigned for a moment when its worker restarts it with a new configuration.
+        let is_unassigned = |entry: &Result<Entry>| {
+            entry.as_ref().is_ok_and(|entry| entry.own_state() == UNASSIGNED)
+        };
+        let entry = self.current_entry(name, is_unassigned).await?;
         let secrets = self.secrets(&[&entry.config()]).await;
         let way_back = match entry.own_state() {
             STOPPED => {

@@ -14,7 +14,7 @@ use super::{
     plugins::PLUGINS,
     remedy::DEAD_LETTER_TOPIC,
     secrets::Secrets,
-    state::{PAUSED, RUNNING, STOPPED},
+    state::{Entry, PAUSED, RUNNING, STOPPED},
     subscription::Subscription,
 };
 
@@ -215,10 +215,14 @@ impl Plan {
             if let Some(fields) = body.as_object_mut().filter(|_| self.state != RUNNING) {
                 fields.insert("initial_state".to_owned(), self.state.as_str().into());
             }
-            return cluster
-                .send::<IgnoredAny>("POST", "/connectors", Some(&body), secrets)
-                .await
-                .map(drop);
+            cluster.send::<IgnoredAny>("POST", "/connectors", Some(&body), secrets).await?;
+
+            // The next request must find the connector. It exists, whatever the result of this wait is.
+            let is_unknown = |entry: &Result<Entry>| {
+                entry.as_ref().is_err_and(|error| error.cause == Cause::NotFound)
+            };
+            let _ = cluster.current_entry(name, is_unknown).await;
+            return Ok(());
         }
 
         // Only the changed keys are sent, so that a change of another key by someone else stays.
