@@ -9,8 +9,8 @@ from control_plane import until
 
 
 class Load:
-    def __init__(self, bootstrap):
-        self.settings = {"bootstrap.servers": bootstrap, "log_level": 0}
+    def __init__(self, release):
+        self.settings = {"bootstrap.servers": release.bootstrap, "log_level": 0, **release.client}
         self.sent = 0
         self.errors = []
         self.received = set()
@@ -43,7 +43,7 @@ class Load:
 @contextmanager
 def in_use(release):
     release.chronik("topic", "create", "orders", "--partitions", "6")
-    load = Load(release.bootstrap)
+    load = Load(release)
     with ThreadPoolExecutor() as pool:
         worker = pool.submit(load.work)
         try:

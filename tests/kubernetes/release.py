@@ -25,6 +25,7 @@ class Release:
         self.namespace = folder.name
         self.objects = f"/api/v1/namespaces/{self.namespace}"
         self.bootstrap = f"{name}.{self.namespace}.svc:9092"
+        self.client = {}  # the settings of librdkafka for TLS and the login
 
     def kubectl(self, *arguments, **options):
         return run("kubectl", "--namespace", self.namespace, *arguments, **options)
@@ -33,7 +34,8 @@ class Release:
         return run("helm", "--namespace", self.namespace, *arguments, **options)
 
     def chronik(self, *arguments):
-        return run(PROGRAM, "--quiet", "--bootstrap", self.bootstrap, *arguments)
+        settings = [f"-X{key}={value}" for key, value in self.client.items()]
+        return run(PROGRAM, "--quiet", "--bootstrap", self.bootstrap, *settings, *arguments)
 
     def submit(self, *options, chart=CHART, **values):
         """Installs or upgrades, and does not wait for the pods. Returns the notes."""

@@ -1,8 +1,6 @@
 """Installations, upgrades and rollbacks, also with pods that are down and with mistakes in the values."""
 
-import os
 import shutil
-from pathlib import Path
 
 import pytest
 from control_plane import run, until
@@ -11,7 +9,6 @@ from machine import Machine
 from release import CHART, PROGRAM, ROOT, VERSION, Release
 
 REPOSITORY = "registry.example:5000/chronik"
-RELEASES = Path(os.environ.get("XDG_CACHE_HOME") or Path.home() / ".cache") / "chronik/releases"
 
 
 def test_a_pending_pod_stops_an_upgrade_but_not_its_repair(release, machine):
@@ -81,8 +78,7 @@ def test_jobs_run_under_a_quota(release):
 @pytest.mark.parametrize(("commit", "reuse"), [("9ee4ae1", "--reset-then-reuse-values"), ("44bf34c", "--reuse-values")])
 def test_an_earlier_chart_upgrades_and_does_not_lose_its_registry(release, machine, tmp_path, commit, reuse):
     run("sh", "-ec", f'git archive {commit}:packaging/helm/chronik | tar -xC "$0"', tmp_path, cwd=ROOT)
-    earlier = RELEASES / commit / "chronik"
-    machine.images[f"{REPOSITORY}:{commit}"] = earlier if earlier.exists() else PROGRAM
+    machine.images[f"{REPOSITORY}:{commit}"] = PROGRAM
     release.upgrade(chart=tmp_path, image=f"{REPOSITORY}:{commit}", storage={"size": "1Gi"})
     secret = release.secret()
     release.kubectl("create", "rolebinding", "editor", "--clusterrole=edit", "--user=editor")
