@@ -96,6 +96,20 @@ fn the_users_own_authority_signs_and_its_key_stays_outside() {
         CONFIGURATION,
         "up to the root",
     );
+    let chains = [("wrong.pem", "other.pem"), ("chain.pem", "own.pem")];
+    for (name, root) in chains {
+        fs::write(home.directory.0.join(name), read(&home, "sub.pem") + &read(&home, root))
+            .unwrap();
+    }
+    home.expect(
+        "cluster init c a b c --ca wrong.pem --ca-key sub.key",
+        CONFIGURATION,
+        "up to the root",
+    );
+    home.run("cluster init d a b c --ca chain.pem --ca-key sub.key");
+    home.run("cluster init d --add e --ca-key own.key");
+    openssl(&home, "verify -CAfile own.pem -untrusted d/b/node.pem d/b/node.pem d/e/node.pem");
+
     home.run("cluster init c a b c --ca both.pem --ca-key own.key");
     assert!(
         !read(&home, "c/ca.pem").contains("KEY") && !home.directory.0.join("c/ca.key").exists()

@@ -12,7 +12,7 @@ use rcgen::{
     KeyUsagePurpose, SigningKey as _, date_time_ymd,
 };
 use rustls::pki_types::{CertificateDer, ServerName, UnixTime};
-use x509_parser::prelude::{FromDer, X509Certificate};
+use x509_parser::prelude::{FromDer, X509Certificate, X509Error};
 
 use crate::{
     exit::Exit,
@@ -66,6 +66,32 @@ fn set_validity(params: &mut CertificateParams, now: Duration, end: Duration) {
     let epoch = date_time_ymd(1970, 1, 1);
     params.not_before = epoch + now.saturating_sub(CLOCK_MARGIN);
     params.not_after = epoch + end;
+}
+
+/// The first certificate, followed by its issuers. The error is the name of an issuer that is missing.
+fn path_to_root(
+    certificates: &[CertificateDer<'static>],
+) -> std::result::Result<Vec<CertificateDer<'static>>, String> {
+    let parse = |der| Some((der, X509Certificate::from_der(CertificateDer::as_ref(der)).ok()?.1));
+    let mut unused = Vec::from_iter(certificates.iter().filter_map(parse));
+
+    let mut path = Vec::new();
+    let mut next = 0;
+    loop {
+        let (der, certificate) = unused.remove(next);
+        path.push(der.clone());
+        if certificate.issuer() == certificate.subject() {
+            return Ok(path);
+        }
+
+        // With an algorithm that the library does not know, the name must be enough.
+        let is_issuer = |(_, other): &(_, X509Certificate<'_>)| {
+            let signature = certificate.verify_signature(Some(other.public_key()));
+            other.subject() == certificate.issuer()
+                && signature != Err(X509Error::SignatureVerificationError)
+        };
+        next = unused.iter().position(is_issuer).ok_or_else(|| certificate.issuer().to_string())?;
+    }
 }
 
 impl Authority {
@@ -122,14 +148,10 @@ impl Authority {
             return Err(at(certificates, &"the CA has expired"));
         }
 
-        let last = entry.chain.last().and_then(|der| X509Certificate::from_der(der).ok());
-        if let Some((_, last)) = last.filter(|(_, last)| last.issuer() != last.subject()) {
-            let cause =
-                format!("it lacks the certificate of {}, which many clients need", last.issuer());
-            return Err(
-                at(certificates, &cause).help("Append the issuers of your CA, up to the root.")
-            );
-        }
+        let chain = path_to_root(&entry.chain).map_err(|issuer| {
+            let cause = format!("it lacks the certificate of {issuer}, which many clients need");
+            at(certificates, &cause).help("Append the issuers of your CA, up to the root.")
+        })?;
 
         let key_pair = KeyPair::try_from(&entry.key).map_err(|error| at(key, &error))?;
         if *parsed.public_key().subject_public_key.data != *key_pair.public_key_raw() {
@@ -138,7 +160,7 @@ impl Authority {
 
         let issuer =
             Issuer::from_ca_cert_der(own, key_pair).map_err(|error| at(certificates, &error))?;
-        Ok(Self { issuer, chain: entry.chain, end, now })
+        Ok(Self { issuer, chain, end, now })
     }
 
     /// The key, in PEM.

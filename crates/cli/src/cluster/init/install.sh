@@ -20,9 +20,9 @@ identity() {
   grep -E '^(node\.id|advertised\.listeners|controller\.quorum\.voters)=' "$1"
 }
 
-# The certificates after that of the machine.
-issuers() {
-  awk '/BEGIN CERTIFICATE/ { count++ } count > 1' "$1"
+# The last certificate. Clients that trust it also accept a renewed intermediate CA.
+root_of() {
+  awk '/BEGIN CERTIFICATE/ { text = "" } { text = text $0 } END { print text }' "$1"
 }
 
 [ "$(id -u)" = 0 ] || fail "run this script with sudo"
@@ -37,8 +37,8 @@ if ! grep -qs '^# Written by .chronik cluster init' "$target/server.properties";
   put setup.yaml
 elif [ "$(identity server.properties)" != "$(identity "$target/server.properties")" ]; then
   fail "$target/server.properties has another node.id, address or quorum; use the folder of this machine, or remove that file"
-elif [ -e "$target/node.pem" ] && [ "$(issuers node.pem)" != "$(issuers "$target/node.pem")" ]; then
-  fail "this folder has another CA than $target/node.pem, so clients would reject the node; use the folder of its cluster. To start over, stop the service, and remove /etc/chronik/* and /var/lib/chronik/data"
+elif [ -e "$target/node.pem" ] && [ "$(root_of node.pem)" != "$(root_of "$target/node.pem")" ]; then
+  fail "this folder has another CA than $target/node.pem, so clients would reject the node; use the folder of its cluster. If the clients trust the new CA, remove that file. To start a new cluster without the records, stop the service, and remove /etc/chronik/* and /var/lib/chronik/data"
 elif ! cmp -s server.properties "$target/server.properties"; then
   echo "Kept $target/server.properties, which differs from the one in this folder."
 fi
