@@ -170,18 +170,18 @@ impl ConfigKey {
     /// A value as tools and logs may show it; `None` for a secret.
     #[must_use]
     pub fn shown(&self, value: &str) -> Option<String> {
-        match self.name {
-            _ if self.is_sensitive() => None,
-            "sasl.oauthbearer.jwks.endpoint.url" => Some(without_credentials(value)),
-            _ => Some(value.to_owned()),
-        }
+        let is_url = self.name.ends_with(".url") || self.name.ends_with(".endpoint");
+        let shown = if is_url { without_credentials(value) } else { value.to_owned() };
+        (!self.is_sensitive()).then_some(shown)
     }
 }
 
 /// A URL without its login and its query.
 #[must_use]
 pub fn without_credentials(url: &str) -> String {
-    let Some((scheme, rest)) = url.split_once("://") else { return url.to_owned() };
+    let Some((scheme, rest)) = url.split_once("://").filter(|(scheme, _)| *scheme != "file") else {
+        return url.to_owned();
+    };
     // A password can have unescaped slashes and question marks, so the last @ ends it.
     let address = rest.rsplit_once('@').map_or(rest, |(_, address)| address);
     let address = address.split_once('?').map_or(address, |(address, _)| address);

@@ -2,7 +2,7 @@
 
 use chronik_config_keys::{ConfigSource, Layers, broker_keys};
 
-use crate::{NodeConfig, node::identity_provider};
+use crate::NodeConfig;
 
 /// One row: a key with its effective value.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -33,12 +33,8 @@ pub fn rows(config: &NodeConfig) -> Vec<Row> {
             let effective = layers.broker_value(key);
             let derived = config.derived.get(key.name);
             let value = derived.cloned().or(effective.value);
-            let value = match key.name {
-                identity_provider::URL => {
-                    value.as_deref().map(chronik_config_keys::without_credentials)
-                }
-                _ => value,
-            };
+            // The values of secrets are hidden already.
+            let value = value.map(|value| key.shown(&value).unwrap_or(value));
             let setter = effective
                 .synonyms
                 .first()

@@ -60,6 +60,20 @@ fn the_last_administrator_stays() {
 }
 
 #[test]
+fn without_a_super_user_an_administrator_cannot_delete_itself() {
+    let mut cluster = start_closed("own-deletion", 1);
+    cluster.run("-P only acl grant admin all cluster");
+    cluster.run("-P only user create ann --password-file password");
+    cluster.stop(1);
+    let settings = CLOSED.into_iter().filter(|setting| !setting.starts_with("super.users"));
+    cluster.start_node(1, &Vec::from_iter(settings));
+
+    let refusal = cluster.try_run("-P only user delete admin --yes").unwrap_err();
+    assert!(refusal.contains("No administrator could log in"), "{refusal}");
+    cluster.run("-P only user delete ann --yes");
+}
+
+#[test]
 fn a_user_leaves_its_roles_with_its_last_password() {
     let cluster = start_closed("deleted-member", 1);
     cluster.run("-P only user create ann --password-file password --mechanism SCRAM-SHA-256 --mechanism SCRAM-SHA-512");

@@ -54,12 +54,17 @@ pub(super) fn last_administrators(
         return BTreeSet::new();
     }
 
-    let can_administer = |user: &ScramUser| {
-        is_administrator(broker, &user.name) && is_enabled(broker, user.mechanism)
-    };
     let image = broker.image();
     let stored = image.scram_credentials().map(|(user, _)| user.clone());
-    let before = BTreeSet::from_iter(stored.filter(can_administer));
+    let usable = Vec::from_iter(stored.filter(|user| is_enabled(broker, user.mechanism)));
+
+    // If no super user can log in, the author is the only administrator that is certain.
+    let has_super_user = usable.iter().any(|user| is_administrator(broker, &user.name));
+    let can_administer = |user: &ScramUser| match has_super_user {
+        true => is_administrator(broker, &user.name),
+        false => *user.name == *ctx.principal().name() && uses_scram(ctx),
+    };
+    let before = BTreeSet::from_iter(usable.into_iter().filter(can_administer));
 
     let mut after = before.clone();
     for change in changes {
@@ -83,17 +88,22 @@ fn has_administrator_without_scram(ctx: &RequestContext) -> bool {
         return true;
     }
 
+    is_administrator(broker, ctx.principal().name()) && !uses_scram(ctx)
+}
+
+/// Whether the author has logged in with SCRAM.
+fn uses_scram(ctx: &RequestContext) -> bool {
+    let broker = &ctx.broker;
     let author = ctx.principal().name();
     let mechanism = ctx.connection.login.lock().mechanism();
-    let uses_scram = match mechanism {
+    match mechanism {
         Some(mechanism) => matches!(mechanism, Mechanism::Scram(_)),
         // The connections of the console have no session.
         None => {
             broker.options.sasl.contains_key(&ctx.connection.listener.name)
                 && broker.image().scram_credentials().any(|(user, _)| *user.name == *author)
         }
-    };
-    is_administrator(broker, author) && !uses_scram
+    }
 }
 
 /// Without an authorizer, each user is one.

@@ -11,7 +11,7 @@ use chronik_types::Secret;
 
 use super::{tls::Store, values::ListenerValues};
 
-pub(crate) const URL: &str = "sasl.oauthbearer.jwks.endpoint.url";
+const URL: &str = "sasl.oauthbearer.jwks.endpoint.url";
 
 /// An identity provider, whose tokens clients use to log in.
 #[derive(Clone)]

@@ -145,6 +145,15 @@ fn tokens_of_any_issuer_need_the_consent_of_the_operator() {
 }
 
 #[test]
+fn unused_urls_are_shown_without_credentials() {
+    for key in ["sasl.oauthbearer.token.endpoint.url", "remote.log.storage.endpoint"] {
+        let shown =
+            format!("{:?}", rows(&from_file(&format!("{key}=https://ann:hunter2@id.example"))));
+        assert!(shown.contains("https://id.example") && !shown.contains("hunter2"), "{key}");
+    }
+}
+
+#[test]
 fn the_url_of_the_keys_is_shown_without_credentials() {
     for url in [
         "ann:hunter2@id.example/keys",
