@@ -39,24 +39,24 @@ macro_rules! kinds {
 
 kinds! {
     SourceUnreachable: "source_unreachable",
-        "Check the source and the network from each broker; `chronik mirror alter --from` changes the addresses. \
-         If the source is lost, run `chronik mirror failover`.";
-    Credentials: "credentials", "Pass the login and the certificates again with `chronik mirror alter --from`.";
-    Denied: "denied", "Give the user of the mirror this right in the source; `chronik mirror check` lists the rights.";
+        "Check the source and the network from each broker; `chronik mirror alter MIRROR --from SOURCE` changes the addresses. \
+         If the source is lost, run `chronik mirror failover MIRROR`.";
+    Credentials: "credentials", "Pass the login and the certificates again with `chronik mirror alter MIRROR --from SOURCE`.";
+    Denied: "denied", "Give the user of the mirror this right in the source; `chronik mirror check --from SOURCE` lists the rights.";
     Unprotected: "unprotected",
-        "Set authorizer.class.name on all nodes. If the copies may be open, run `chronik mirror alter --no-acls`.";
-    Conflict: "conflict", "Delete the local topic, or leave it out with `chronik mirror alter --exclude`.";
+        "Set authorizer.class.name on all nodes. If the copies may be open, run `chronik mirror alter MIRROR --no-acls`.";
+    Conflict: "conflict", "Delete the local topic, or leave it out with `chronik mirror alter MIRROR --exclude TOPIC`.";
     NotCreated: "not_created",
-        "Remove the cause in this cluster or in the source, or leave a topic out with `chronik mirror alter --exclude`.";
+        "Remove the cause in this cluster or in the source, or leave a topic out with `chronik mirror alter MIRROR --exclude TOPIC`.";
     Diverged: "diverged",
-        "This can be the only copy of these records. Keep it with `chronik mirror failover`, or delete it and copy \
-         the topic again with `chronik mirror resync`.";
+        "This can be the only copy of these records. Keep it with `chronik mirror failover MIRROR`, or delete it and copy \
+         the topic again with `chronik mirror resync MIRROR TOPIC`.";
     Stale: "stale",
-        "Copy the topic again with `chronik mirror resync`. If the copy takes longer than delete.retention.ms, \
+        "Copy the topic again with `chronik mirror resync MIRROR TOPIC`. If the copy takes longer than delete.retention.ms, \
          increase that in the source first.";
     SourceTopicDeleted: "source_topic_deleted",
-        "This is the only copy of the old topic. Keep it with `chronik mirror failover`, or delete it with \
-         `chronik mirror resync`.";
+        "This is the only copy of the old topic. Keep it with `chronik mirror failover MIRROR`, or delete it with \
+         `chronik mirror resync MIRROR TOPIC`.";
     OldFormat: "old_format",
         "Wait for the retention of these records, or leave the topic out and copy it with MirrorMaker.";
     CorruptBatch: "corrupt_batch",
@@ -73,7 +73,7 @@ kinds! {
     Skipped: "skipped", "The copy continues. To keep up, increase the retention in the source, or --max-rate.";
     SourceWritten: "source_written",
         "These records are not in this cluster. Stop their producers, and copy the records by hand. \
-         `chronik mirror delete` ends the watch.";
+         `chronik mirror delete MIRROR` ends the watch.";
     NotOffered: "not_offered", "The rest is copied. Before the clients move, set up here by hand what they need.";
     GroupBehind: "group_behind",
         "If that was a rehearsal, stop its consumers here, and run `chronik mirror follow MIRROR GROUP`. To let the \
@@ -87,7 +87,7 @@ kinds! {
     RightsKept: "rights_kept",
         "If the change of the source applies here too, make it with `chronik acl revoke`, `chronik acl grant` or \
          `chronik role`.";
-    Paused: "paused", "Run `chronik mirror resume`.";
+    Paused: "paused", "Run `chronik mirror resume MIRROR`.";
     NotCopied: "not_copied", "Wait; new topics, partitions and rights follow within 10 s.";
     Lag: "lag", "Wait until the copy has caught up.";
     Comparing: "comparing",
@@ -101,8 +101,8 @@ kinds! {
     GroupInUse: "group_in_use",
         "If its consumers have moved already, add --keep-offsets. To continue at the offsets of the source, stop its \
          consumers here, run `chronik group forget GROUP --topic TOPIC` in this cluster, and repeat the move.";
-    GroupUnknown: "group_unknown", "Correct its name, or leave it out. `chronik mirror plan` lists the groups.";
-    DifferentRecords: "different_records", "Run `chronik mirror verify`; `chronik mirror resync` copies the topic again.";
+    GroupUnknown: "group_unknown", "Correct its name, or leave it out. `chronik mirror plan MIRROR` lists the groups.";
+    DifferentRecords: "different_records", "Run `chronik mirror verify MIRROR`; `chronik mirror resync MIRROR TOPIC` copies the topic again.";
 }
 
 impl CauseKind {

@@ -140,6 +140,7 @@ fn a_mirror_into_an_open_cluster_stops_when_the_source_gets_acls() {
 
     source.run("acl grant ann read topic:salaries");
     wait_for_text("the stop", "no authorizer", || local.shell("chronik mirror status old").text);
+    local.expect("mirror status old", 0, "old: stopped");
     local.run("mirror alter old --no-acls --yes");
     source.run("produce salaries accepted");
     wait_for_text("the second record", "accepted", copied);
@@ -259,7 +260,7 @@ fn a_mirror_is_changed_copies_a_topic_again_and_is_deleted() {
         "topic delete orders --yes && chronik topic create orders && chronik produce orders new",
     );
     local.retry_until("mirror status old -f json", "source_topic_deleted");
-    local.expect("mirror status old", 0, "`chronik mirror resync`");
+    local.expect("mirror status old", 0, "`chronik mirror resync MIRROR TOPIC`");
     local.expect("consume orders --all", 0, "old");
     local.expect("mirror resync old orders", 2, "confirmation required");
     local.run("mirror resync old orders --yes");

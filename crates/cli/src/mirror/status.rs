@@ -44,7 +44,7 @@ const MIRRORS: [Column<Mirror>; 7] = [
         align: Align::Left,
         cell: |row| line(&row.bootstrap.join(",")).into(),
     },
-    Column { title: "STATE", align: Align::Left, cell: |row| row.state.name().into() },
+    Column { title: "STATE", align: Align::Left, cell: |row| state_of(row).into() },
     Column {
         title: "TOPICS",
         align: Align::Right,
@@ -74,6 +74,8 @@ const TOPICS: [Column<MirroredTopic>; 6] = [
         cell: |row| {
             if row.is_failover && row.state == State::Promoted {
                 "failed over"
+            } else if is_stopped(row) {
+                "stopped"
             } else {
                 row.state.name()
             }
@@ -97,6 +99,17 @@ const TOPICS: [Column<MirroredTopic>; 6] = [
         cell: |row| Cell::known(row.totals.lag_ms.map(duration)),
     },
 ];
+
+/// Whether a pause or a fault keeps the records of a topic from being copied.
+fn is_stopped(topic: &MirroredTopic) -> bool {
+    topic.state == State::Copying && topic.totals.is_lag_stale
+}
+
+fn state_of(mirror: &Mirror) -> &'static str {
+    let copies = |topic: &MirroredTopic| topic.state == State::Copying && !is_stopped(topic);
+    let has_stopped = mirror.topics.iter().any(is_stopped) && !mirror.topics.iter().any(copies);
+    if mirror.state == State::Copying && has_stopped { "stopped" } else { mirror.state.name() }
+}
 
 fn lag(totals: &Totals) -> Cell {
     Cell::known(sum::text(totals.lag, usize::from(totals.exact_lag().is_none())))
@@ -128,7 +141,7 @@ fn text(mirror: &Mirror, is_wide: bool, width: Option<usize>) -> String {
     let source = line(&mirror.bootstrap.join(","));
     let mut text = format!(
         "{name}: {}, {} from {source}\n",
-        mirror.state.name(),
+        state_of(mirror),
         plural(mirror.topics.len(), "topic")
     );
     if mirror.topics.iter().any(|topic| topic.state == State::Copying) {
