@@ -110,12 +110,8 @@ fn login_named(name: String) -> Result<ReaderLogin, &'static str> {
 }
 
 fn parse_url(text: &str) -> Result<String, &'static str> {
-    match text.split_once("://") {
-        Some(("http" | "https", rest)) if !rest.is_empty() && !rest.contains(['@', '?', '#']) => {
-            Ok(text.to_owned())
-        }
-        _ => Err("write http[s]://HOST[:PORT][/PREFIX]"),
-    }
+    let is_plain = chronik_env::http::web_url(text).is_some() && !text.contains(['@', '?', '#']);
+    if is_plain { Ok(text.to_owned()) } else { Err("write http[s]://HOST[:PORT][/PREFIX]") }
 }
 
 const COLUMNS: &[Column<TableStatus>] = &[

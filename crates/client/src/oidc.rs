@@ -235,8 +235,7 @@ pub(crate) fn text_field(document: &Value, name: &'static str) -> Result<String,
 /// An http or https URL. A browser would also open other schemes, with other programs.
 pub(crate) fn url_field(document: &Value, name: &'static str) -> Result<String, OidcError> {
     let url = text_field(document, name)?;
-    let is_web = url.starts_with("https://") || url.starts_with("http://");
-    if is_web { Ok(url) } else { Err(OidcError::Missing(name)) }
+    if http::web_url(&url).is_some() { Ok(url) } else { Err(OidcError::Missing(name)) }
 }
 
 /// A number of seconds, which some providers send as text.

@@ -67,7 +67,7 @@ fn url_of(metadata: &[u8]) -> Option<String> {
     // Users copy it into a shell.
     let is_plain = url.len() <= URL_BYTES_MAX
         && url.bytes().all(|byte| byte.is_ascii_alphanumeric() || b":/.-_[]".contains(&byte));
-    let is_http = url.starts_with("http://") || url.starts_with("https://");
+    let is_http = chronik_env::http::web_url(url).is_some();
     (is_plain && is_http).then(|| url.trim_end_matches('/').to_owned())
 }
 

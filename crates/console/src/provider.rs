@@ -90,10 +90,9 @@ impl Provider {
     }
 
     /// The host of the provider, as its name for users.
-    pub fn host(&self) -> &str {
+    pub fn host(&self) -> String {
         let issuer = &self.options.issuer;
-        let address = issuer.split_once("://").map_or(issuer.as_str(), |(_, address)| address);
-        address.split('/').next().unwrap_or(address)
+        http::web_url(issuer).map_or_else(|| issuer.clone(), |url| url.authority().to_owned())
     }
 
     /// The URL at which the user logs in.

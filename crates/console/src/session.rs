@@ -294,7 +294,7 @@ impl Sessions {
             // Without a provider, the password can be a token.
             accepts_passwords: self.provider.is_none()
                 || mechanisms.any(|mechanism| *mechanism != Mechanism::OAuthBearer),
-            provider: self.provider.as_ref().map(|provider| provider.host().to_owned()),
+            provider: self.provider.as_ref().map(|provider| provider.host()),
             user: view.and_then(|view| view.user().map(str::to_owned)),
             expired,
         }

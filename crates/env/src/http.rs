@@ -4,36 +4,50 @@
 //! The functions block; see [`blocking`](crate::blocking). The certificates of the operating system are trusted.
 //! Each request, also the one after a redirect, selects its proxy from the environment.
 
-mod proxy;
+mod client;
+pub(crate) mod proxy;
 mod service;
 
 use std::{sync::Arc, time::Duration};
 
 use percent_encoding::{AsciiSet, NON_ALPHANUMERIC, utf8_percent_encode};
-use ureq::{
-    Agent, AsSendBody, Body,
-    http::{Request, Response, Uri, request::Builder},
-    tls::{Certificate, RootCerts, TlsConfig},
-};
+use reqwest::header::SET_COOKIE;
+use rustls::ClientConfig;
+use url::{Host, Url};
 
+use self::client::{Client, Redirects, Request};
 pub use self::service::Service;
-use crate::{Clock as _, RealClock, env_var};
 
 /// Time limit of a request with its redirects. A client waits for it during its login.
 const TIMEOUT: Duration = Duration::from_secs(5);
-const REDIRECTS_MAX: usize = 10;
-/// The default of ureq.
-const OUTPUT_BUFFER_BYTES: usize = 128 << 10;
 const BODY_BYTES_MAX: u64 = 1 << 20;
 /// Limit of the response text in an error.
 const REASON_CHARS_MAX: usize = 300;
+
+/// The URL, if it is one of http or https.
+#[must_use]
+pub fn web_url(text: &str) -> Option<Url> {
+    Url::parse(text).ok().filter(|url| matches!(url.scheme(), "http" | "https"))
+}
+
+/// Whether other machines can read or change the requests to this URL, and their responses.
+#[must_use]
+pub fn is_exposed(url: &Url) -> bool {
+    let is_loopback = match url.host() {
+        Some(Host::Domain(name)) => name == "localhost",
+        Some(Host::Ipv4(address)) => address.is_loopback(),
+        Some(Host::Ipv6(address)) => address.is_loopback(),
+        None => false,
+    };
+    url.scheme() == "http" && !is_loopback
+}
 
 /// The document at an http or https URL.
 ///
 /// # Errors
 /// The server does not respond in time, or not with a document of at most 1 MiB.
 pub fn get(url: &str) -> Result<Vec<u8>, String> {
-    Client::new().get(url)?.into_success()
+    ProviderClient::new(&[]).get(url)
 }
 
 /// Like [`get`], but trusts only these certificates, in DER.
@@ -41,7 +55,7 @@ pub fn get(url: &str) -> Result<Vec<u8>, String> {
 /// # Errors
 /// As [`get`].
 pub fn get_trusting(url: &str, roots: &[impl AsRef<[u8]>]) -> Result<Vec<u8>, String> {
-    Client::trusting(roots).get(url)?.into_success()
+    ProviderClient::trusting(roots).get(url)
 }
 
 /// Sends an encoded form, with an `Authorization` header if there is one. Returns the response.
@@ -54,7 +68,10 @@ pub fn post_form(url: &str, authorization: Option<&str>, form: &str) -> Result<V
 }
 
 /// A client for an identity provider, which can have a private authority.
-pub struct ProviderClient(Client);
+pub struct ProviderClient {
+    tls: Arc<ClientConfig>,
+    variables: Arc<proxy::Variables>,
+}
 
 /// A response with any status except that of a redirect.
 pub struct Document {
@@ -68,10 +85,16 @@ impl ProviderClient {
     /// Trusts these certificates in DER, and those of the operating system.
     #[must_use]
     pub fn new(authorities: &[Vec<u8>]) -> Self {
-        let of_system = rustls_native_certs::load_native_certs().certs;
-        let mut roots = authorities.to_vec();
-        roots.extend(of_system.iter().map(|root| root.to_vec()));
-        Self(Client::trusting(&roots))
+        Self::trusting(&[authorities, &client::system_authorities()].concat())
+    }
+
+    fn trusting(authorities: &[impl AsRef<[u8]>]) -> Self {
+        Self { tls: client::trusting(authorities), variables: Arc::new(crate::env_var) }
+    }
+
+    fn send(&self, request: &Request<'_>, redirects: Redirects) -> Result<Document, String> {
+        let client = Client::new(Arc::clone(&self.tls), redirects, Arc::clone(&self.variables));
+        client::read(client.send(request, TIMEOUT)?, BODY_BYTES_MAX)
     }
 
     /// See [`get`].
@@ -79,7 +102,8 @@ impl ProviderClient {
     /// # Errors
     /// As [`get`].
     pub fn get(&self, url: &str) -> Result<Vec<u8>, String> {
-        self.0.get(url)?.into_success()
+        let request = Request { method: "GET", url, headers: &[], body: None };
+        self.send(&request, Redirects::Followed)?.into_success()
     }
 
     /// Like [`post_form`], but also returns a refusal, whose body has a meaning in OAuth.
@@ -94,7 +118,8 @@ impl ProviderClient {
     ) -> Result<Document, String> {
         let mut headers = vec![("Content-Type", "application/x-www-form-urlencoded")];
         headers.extend(authorization.map(|credentials| ("Authorization", credentials)));
-        read_document(self.0.post(url, &headers, form)?)
+        let request = Request { method: "POST", url, headers: &headers, body: Some(form) };
+        self.send(&request, Redirects::Refused)
     }
 }
 
@@ -126,7 +151,7 @@ impl ConsoleSession {
     ///
     /// # Errors
     /// See [`Service::new`].
-    pub fn new(url: &str, tls: Option<Arc<rustls::ClientConfig>>) -> Result<Self, String> {
+    pub fn new(url: &str, tls: Option<Arc<ClientConfig>>) -> Result<Self, String> {
         let api = Service::new(&format!("{}/api/v1", url.trim_end_matches('/')), tls, TIMEOUT)?;
         Ok(Self { api, cookie: String::new() })
     }
@@ -141,7 +166,8 @@ impl ConsoleSession {
             target.push('/');
             encode(part, &mut target);
         }
-        read_document(self.api.send("GET", &target, &[("Cookie", &self.cookie)], None)?)
+        let response = self.api.send("GET", &target, &[("Cookie", &self.cookie)], None)?;
+        client::read(response, BODY_BYTES_MAX)
     }
 
     /// Sends JSON to `login` or `logout`, and keeps the cookie of the response.
@@ -152,12 +178,12 @@ impl ConsoleSession {
         let headers =
             [("Content-Type", "application/json"), ("X-Chronik", "1"), ("Cookie", &self.cookie)];
         let response = self.api.send("POST", &format!("/{path}"), &headers, Some(json))?;
-        let cookie = header(&response, "Set-Cookie");
+        let cookie = response.headers().get(SET_COOKIE).and_then(|value| value.to_str().ok());
         cookie
             .and_then(|cookie| cookie.split(';').next())
             .unwrap_or_default()
             .clone_into(&mut self.cookie);
-        read_document(response)
+        client::read(response, BODY_BYTES_MAX)
     }
 }
 
@@ -181,118 +207,6 @@ pub fn encode(part: &str, text: &mut String) {
     const ESCAPED: &AsciiSet =
         &NON_ALPHANUMERIC.remove(b'-').remove(b'.').remove(b'_').remove(b'~');
     text.extend(utf8_percent_encode(part, ESCAPED));
-}
-
-struct Client {
-    tls: TlsConfig,
-    variables: Box<proxy::Variables>,
-}
-
-impl Client {
-    fn new() -> Self {
-        Self::trusting(&rustls_native_certs::load_native_certs().certs)
-    }
-
-    fn trusting(roots: &[impl AsRef<[u8]>]) -> Self {
-        let roots =
-            roots.iter().map(|root| Certificate::from_der(root.as_ref()).to_owned()).collect();
-        let provider = Arc::new(rustls::crypto::aws_lc_rs::default_provider());
-        let tls = TlsConfig::builder()
-            .root_certs(RootCerts::Specific(Arc::new(roots)))
-            .unversioned_rustls_crypto_provider(provider)
-            .build();
-        Self { tls, variables: Box::new(env_var) }
-    }
-
-    /// Handles redirects, because ureq would keep the proxy of the first URL.
-    fn get(&self, url: &str) -> Result<Document, String> {
-        let clock = RealClock::new();
-        let deadline = clock.monotonic().after(TIMEOUT);
-        let mut url = url.to_owned();
-        for _ in 0..=REDIRECTS_MAX {
-            let uri: Uri = url.parse().map_err(|error| format!("invalid URL: {error}"))?;
-            let timeout = deadline.since(clock.monotonic());
-            let response = self.send(Request::get(&uri), &[], (), timeout)?;
-            let Some(location) = redirect(&response) else { return read_document(response) };
-            url = resolve(&uri, location);
-        }
-        Err(format!("more than {REDIRECTS_MAX} redirects"))
-    }
-
-    /// Does not follow redirects, because the bodies contain secrets.
-    fn post(
-        &self,
-        url: &str,
-        headers: &[(&str, &str)],
-        body: &str,
-    ) -> Result<Response<Body>, String> {
-        self.send(Request::post(url), headers, body, TIMEOUT)
-    }
-
-    fn send(
-        &self,
-        request: Builder,
-        headers: &[(&str, &str)],
-        body: impl AsSendBody,
-        timeout: Duration,
-    ) -> Result<Response<Body>, String> {
-        let request =
-            headers.iter().fold(request, |request, (name, value)| request.header(*name, *value));
-        let request = request.body(body).map_err(|error| error.to_string())?;
-        let (variable, proxy) = proxy::select(request.uri(), &self.variables)?.unzip();
-
-        // ureq needs room for a whole header, and a token with many groups exceeds its default.
-        let longest_header = headers.iter().map(|(_, value)| value.len()).max().unwrap_or(0);
-        let config = Agent::config_builder()
-            .proxy(proxy)
-            .max_redirects(0)
-            .timeout_global(Some(timeout))
-            .output_buffer_size(OUTPUT_BUFFER_BYTES + longest_header)
-            .tls_config(self.tls.clone())
-            .http_status_as_error(false);
-        let response = config.build().new_agent().run(request);
-        response.map_err(|error| describe(&error, variable.as_deref()))
-    }
-}
-
-/// The text of an error, with the variable that has selected a proxy.
-fn describe(error: &ureq::Error, variable: Option<&str>) -> String {
-    match variable {
-        Some(name) => format!("{error} (through the proxy in {name}; no_proxy lists exceptions)"),
-        None => error.to_string(),
-    }
-}
-
-fn header<'a>(response: &'a Response<Body>, name: &str) -> Option<&'a str> {
-    response.headers().get(name)?.to_str().ok()
-}
-
-fn redirect(response: &Response<Body>) -> Option<&str> {
-    header(response, "Location").filter(|_| response.status().is_redirection())
-}
-
-/// The URL of a `Location` header in the response of `base`.
-fn resolve(base: &Uri, location: &str) -> String {
-    let scheme = base.scheme_str().unwrap_or_default();
-    let origin = format!("{scheme}://{}", base.authority().map_or("", |part| part.as_str()));
-    let directory = base.path().rsplit_once('/').map_or("", |(directory, _)| directory);
-    match location.split(['/', '?']).next().unwrap_or_default() {
-        first if first.ends_with(':') => location.to_owned(),
-        _ if location.starts_with("//") => format!("{scheme}:{location}"),
-        _ if location.starts_with('/') => format!("{origin}{location}"),
-        "" => format!("{origin}{}{location}", base.path()),
-        _ => format!("{origin}{directory}/{location}"),
-    }
-}
-
-fn read_document(response: Response<Body>) -> Result<Document, String> {
-    let status = response.status();
-    if let Some(location) = redirect(&response) {
-        return Err(format!("HTTP status {}: the address is now {location}", status.as_u16()));
-    }
-    let body = response.into_body().into_with_config().limit(BODY_BYTES_MAX);
-    let body = body.read_to_vec().map_err(|error| error.to_string())?;
-    Ok(Document { status: status.as_u16(), body })
 }
 
 #[cfg(test)]

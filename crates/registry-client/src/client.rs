@@ -304,8 +304,9 @@ fn flag(name: &str, is_set: bool) -> String {
 }
 
 fn encoded(part: &str) -> String {
+    // A URL resolves these segments, also with escapes. With its context, the name is the same subject.
+    let context = if matches!(part, "." | "..") { ":.:" } else { "" };
     let mut text = String::new();
-    chronik_env::http::encode(part, &mut text);
-    // Proxies would remove these segments from the path.
-    if matches!(part, "." | "..") { text.replace('.', "%2E") } else { text }
+    chronik_env::http::encode(&format!("{context}{part}"), &mut text);
+    text
 }

@@ -321,6 +321,19 @@ fn files_are_read_as_people_save_them_and_with_their_imports() {
 }
 
 #[test]
+fn a_subject_of_dots_is_not_the_whole_registry() {
+    let shell = Shell::start("dots");
+    for name in [".", ".."] {
+        shell.run(&format!(r#"echo '"int"' > s.avsc && chronik schema register {name} s.avsc"#));
+        shell.run(&format!("chronik schema compatibility {name} --set NONE --yes"));
+        shell.expect(&format!("chronik schema compatibility {name}"), 0, "NONE");
+    }
+
+    shell.expect("chronik schema compatibility", 0, "BACKWARD");
+    assert!(!shell.run("chronik schema list").contains("deleted"));
+}
+
+#[test]
 fn text_of_users_contains_no_control_characters() {
     let shell = Shell::start("escapes");
     let schema = |kind: &str| {

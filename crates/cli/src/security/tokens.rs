@@ -1,14 +1,16 @@
 //! The client properties for tokens that the client gets by itself.
 
-use std::{net::IpAddr, path::Path};
+use std::path::Path;
 
 use chronik_admin::tls::read_store;
 use chronik_client::{AwsLogin, PersonalLogin, TokenSource, oidc::OidcClient};
 use chronik_env::{Env, env_var, store::AwsKey};
 use chronik_security::{key_store::parse_store, sasl::LoginParameters};
-use chronik_types::{HostPort, Secret};
+use chronik_types::Secret;
 
 use super::{expand_login_module, invalid};
+use chronik_env::http::{is_exposed, web_url};
+
 use crate::{failure::Result, profile::login_file, properties::Properties};
 
 pub(crate) const ISSUER: &str = "sasl.oauthbearer.issuer";
@@ -58,7 +60,7 @@ pub(super) fn resolve(
     if value(PARAMETERS).is_some() {
         return Err(invalid(format!("{PARAMETERS} applies only to `chronik login`")));
     }
-    let url = value(URL).filter(|url| url.starts_with("https://") || url.starts_with("http://"));
+    let url = value(URL).filter(|url| web_url(url).is_some());
     let url = url.ok_or_else(|| invalid(format!("{URL} must begin with https:// or http://")))?;
     let (Some(client_id), Some(secret)) = (value(CLIENT_ID), value(CLIENT_SECRET)) else {
         return Err(invalid("the ID or the secret of the OAuth client is missing")
@@ -124,11 +126,7 @@ fn authorities(env: &Env, value: &dyn Fn(&str) -> Option<String>) -> Result<Vec<
 
 /// Whether other machines cannot read the requests to a URL.
 pub(crate) fn is_confidential(url: &str) -> bool {
-    let Some(rest) = url.strip_prefix("http://") else { return url.starts_with("https://") };
-    let authority = rest.split('/').next().unwrap_or_default();
-    let address = HostPort::parse(authority);
-    let host = address.as_ref().map_or(authority, |address| address.host.as_str());
-    host == "localhost" || host.parse::<IpAddr>().is_ok_and(|ip| ip.is_loopback())
+    web_url(url).is_some_and(|url| !is_exposed(&url))
 }
 
 fn msk(value: &dyn Fn(&str) -> Option<String>) -> Result<TokenSource> {

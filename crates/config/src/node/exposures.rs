@@ -5,6 +5,7 @@ use super::{
     NodeAuthentication, OidcClient, RegistryListener,
     listener_security::{is_authenticated, is_loopback, requires_certificates},
 };
+use chronik_env::http::{is_exposed, web_url};
 use chronik_security::{Principal, sasl::Mechanism};
 
 /// One exposure.
@@ -146,6 +147,5 @@ fn of_http(
 
 /// Whether other machines can read or change the responses of the server.
 fn is_unencrypted(url: &str) -> bool {
-    let host = url.strip_prefix("http://").and_then(|rest| rest.split([':', '/']).next());
-    host.is_some_and(|host| !is_loopback(host))
+    web_url(url).is_some_and(|url| is_exposed(&url))
 }

@@ -70,7 +70,7 @@ pub(super) async fn keep_valid(
         match step(&tokens, clock.wall()) {
             Step::Use => return Ok(session),
             Step::Expired => break,
-            Step::Unavailable => return Err(unavailable(sessions.provider()?.host())),
+            Step::Unavailable => return Err(unavailable(&sessions.provider()?.host())),
             Step::Wait => sleep(POLL_INTERVAL).await,
             Step::Renew => {
                 let expiry_ms = tokens.expiry_ms;

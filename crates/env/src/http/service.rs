@@ -1,25 +1,16 @@
 //! Client of a REST API, such as a schema registry: all methods, large bodies, connections that are reused.
 
-use std::{
-    io::{Read as _, Write as _},
-    sync::Arc,
-    time::Duration,
-};
+use std::{sync::Arc, time::Duration};
 
-use rustls::{ClientConfig, ClientConnection, StreamOwned, pki_types::ServerName};
-use ureq::{
-    Agent, Body, Error,
-    http::{Request, Response, Uri},
-    unversioned::{
-        resolver::DefaultResolver,
-        transport::{
-            Buffers, ConnectProxyConnector, ConnectionDetails, Connector, Either, LazyBuffers,
-            NextTimeout, SocksConnector, TcpConnector, Transport, TransportAdapter,
-        },
-    },
-};
+use percent_encoding::percent_decode_str;
+use reqwest::blocking::Response;
+use rustls::ClientConfig;
 
-use super::{Client, describe, proxy, redirect};
+use super::{
+    Document,
+    client::{self, Client, Redirects, Request},
+    proxy,
+};
 use crate::env_var;
 
 const BODY_BYTES_MAX: u64 = 64 << 20;
@@ -27,9 +18,8 @@ const BODY_BYTES_MAX: u64 = 64 << 20;
 /// A server with a REST API. Redirects are not followed, because requests contain credentials.
 pub struct Service {
     url: String,
-    agent: Agent,
-    /// The variable that has selected a proxy.
-    proxy_variable: Option<String>,
+    client: Client,
+    timeout: Duration,
 }
 
 impl Service {
@@ -43,39 +33,26 @@ impl Service {
         tls: Option<Arc<ClientConfig>>,
         timeout: Duration,
     ) -> Result<Self, String> {
-        Self::with_variables(url, tls, timeout, &env_var)
+        Self::with_variables(url, tls, timeout, Arc::new(env_var))
     }
 
     pub(super) fn with_variables(
         url: &str,
         tls: Option<Arc<ClientConfig>>,
         timeout: Duration,
-        variables: &proxy::Variables,
+        variables: Arc<proxy::Variables>,
     ) -> Result<Self, String> {
-        let uri: Uri = url.parse().map_err(|error| format!("invalid URL: {error}"))?;
-        let (proxy_variable, proxy) = proxy::select(&uri, variables)?.unzip();
-        let can_need_tls = proxy.is_some() || uri.scheme_str() == Some("https");
-        let config = Agent::config_builder()
-            .proxy(proxy)
-            .max_redirects(0)
-            .timeout_global(Some(timeout))
-            .http_status_as_error(false);
+        let parsed = client::parse_url(url)?;
+        let proxy = proxy::select(&parsed, &*variables);
+        proxy.iter().try_for_each(proxy::Proxy::check)?;
 
-        let agent = match tls {
-            Some(tls) => {
-                let connector = Connector::<()>::chain(
-                    SocksConnector::default(),
-                    ConnectProxyConnector::default(),
-                )
-                .chain(TcpConnector::default())
-                .chain(TlsConnector(tls));
-                Agent::with_parts(config.build(), connector, DefaultResolver::default())
-            }
-            None if can_need_tls => config.tls_config(Client::new().tls).build().new_agent(),
-            // Reading the certificates of the operating system takes longer than a request.
-            None => config.build().new_agent(),
-        };
-        Ok(Self { url: url.trim_end_matches('/').to_owned(), agent, proxy_variable })
+        // Reading the certificates of the operating system takes longer than a request.
+        let can_need_tls = proxy.is_some() || parsed.scheme() == "https";
+        let authorities = || if can_need_tls { client::system_authorities() } else { Vec::new() };
+        let tls = tls.unwrap_or_else(|| client::trusting(&authorities()));
+
+        let client = Client::new(tls, Redirects::Refused, variables);
+        Ok(Self { url: url.trim_end_matches('/').to_owned(), client, timeout })
     }
 
     /// Sends a request for `target`, an encoded path with its query. Returns the status and the body.
@@ -90,13 +67,8 @@ impl Service {
         body: Option<&str>,
     ) -> Result<(u16, Vec<u8>), String> {
         let response = self.send(method, target, headers, body)?;
-
-        let status = response.status().as_u16();
-        if let Some(location) = redirect(&response) {
-            return Err(format!("HTTP status {status}: the address is now {location}"));
-        }
-        let body = response.into_body().into_with_config().limit(BODY_BYTES_MAX);
-        Ok((status, body.read_to_vec().map_err(|error| self.describe(&error))?))
+        let Document { status, body } = client::read(response, BODY_BYTES_MAX)?;
+        Ok((status, body))
     }
 
     pub(super) fn send(
@@ -105,88 +77,15 @@ impl Service {
         target: &str,
         headers: &[(&str, &str)],
         body: Option<&str>,
-    ) -> Result<Response<Body>, String> {
-        let mut request = Request::builder().method(method).uri(format!("{}{target}", self.url));
-        for (name, value) in headers {
-            request = request.header(*name, *value);
+    ) -> Result<Response, String> {
+        // A URL resolves these parts, also with escapes, so the request would concern another object.
+        let path = target.split('?').next().unwrap_or(target);
+        let mut names = path.split('/').map(|part| percent_decode_str(part).decode_utf8_lossy());
+        if let Some(name) = names.find(|name| name == "." || name == "..") {
+            return Err(format!("`{name}` cannot be a name in a URL"));
         }
 
-        let response = match body {
-            Some(body) => request.body(body).map(|request| self.agent.run(request)),
-            None => request.body(()).map(|request| self.agent.run(request)),
-        };
-        response.map_err(|error| error.to_string())?.map_err(|error| self.describe(&error))
-    }
-
-    fn describe(&self, error: &Error) -> String {
-        describe(error, self.proxy_variable.as_deref())
-    }
-}
-
-/// TLS with the settings of Kafka connections. Those of ureq can neither trust the certificate of a server itself nor
-/// skip the check of its name.
-#[derive(Debug)]
-struct TlsConnector(Arc<ClientConfig>);
-
-impl<In: Transport> Connector<In> for TlsConnector {
-    type Out = Either<In, TlsTransport>;
-
-    fn connect(
-        &self,
-        details: &ConnectionDetails<'_>,
-        chained: Option<In>,
-    ) -> Result<Option<Self::Out>, Error> {
-        let Some(transport) = chained else { return Ok(None) };
-        if !details.needs_tls() || transport.is_tls() {
-            return Ok(Some(Either::A(transport)));
-        }
-
-        let host = details.uri.host().unwrap_or_default().replace(['[', ']'], "");
-        let name = ServerName::try_from(host).map_err(|_| Error::Tls("invalid host name"))?;
-        let connection = ClientConnection::new(Arc::clone(&self.0), name)?;
-        let socket = TransportAdapter::new(transport.boxed(), Arc::clone(&details.current_time));
-        let input = details.config.input_buffer_size();
-        let output = details.config.output_buffer_size();
-        // The first write completes the handshake.
-        let stream = StreamOwned::new(connection, socket);
-        Ok(Some(Either::B(TlsTransport { buffers: LazyBuffers::new(input, output), stream })))
-    }
-}
-
-struct TlsTransport {
-    buffers: LazyBuffers,
-    stream: StreamOwned<ClientConnection, TransportAdapter>,
-}
-
-impl std::fmt::Debug for TlsTransport {
-    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
-        f.write_str("TlsTransport")
-    }
-}
-
-impl Transport for TlsTransport {
-    fn buffers(&mut self) -> &mut dyn Buffers {
-        &mut self.buffers
-    }
-
-    fn transmit_output(&mut self, amount: usize, timeout: NextTimeout) -> Result<(), Error> {
-        self.stream.sock.set_timeout(timeout);
-        self.stream.write_all(self.buffers.output().get(..amount).unwrap_or_default())?;
-        Ok(self.stream.flush()?)
-    }
-
-    fn await_input(&mut self, timeout: NextTimeout) -> Result<bool, Error> {
-        self.stream.sock.set_timeout(timeout);
-        let amount = self.stream.read(self.buffers.input_append_buf())?;
-        self.buffers.input_appended(amount);
-        Ok(amount > 0)
-    }
-
-    fn is_open(&mut self) -> bool {
-        self.stream.sock.get_mut().is_open()
-    }
-
-    fn is_tls(&self) -> bool {
-        true
+        let url = format!("{}{target}", self.url);
+        self.client.send(&Request { method, url: &url, headers, body }, self.timeout)
     }
 }

@@ -52,8 +52,11 @@ fn respond(mut stream: &std::net::TcpStream, record: &dyn Fn(String)) -> std::io
             return Ok(());
         };
         record(request.to_owned());
-        let is_secret =
-            |line: &&String| line.starts_with("proxy-auth") || line.contains("session=");
+        let is_secret = |line: &&String| {
+            line.starts_with("proxy-auth")
+                || line.starts_with("referer")
+                || line.contains("session=")
+        };
         head.iter().filter(is_secret).for_each(|line| record(line.clone()));
         let (status, location) = match request.split_once("/to/") {
             _ if request.starts_with("CONNECT") => {
@@ -72,20 +75,20 @@ fn respond(mut stream: &std::net::TcpStream, record: &dyn Fn(String)) -> std::io
 }
 
 /// A client for which only this variable is set.
-fn client(name: &'static str, value: &str) -> Client {
+fn client(name: &'static str, value: &str) -> ProviderClient {
     let value = value.to_owned();
-    let variables = Box::new(move |asked: &str| (asked == name).then(|| value.clone()));
-    Client { variables, ..Client::new() }
+    let variables = Arc::new(move |asked: &str| (asked == name).then(|| value.clone()));
+    ProviderClient { variables, ..ProviderClient::new(&[]) }
 }
 
 #[test]
 fn requests_to_other_machines_pass_the_proxy() {
     let proxy = Mock::start();
     let http = client("http_proxy", &proxy.url.replace("://", "://ann:a%40b@"));
-    assert_eq!(http.get("http://id.test/keys").unwrap().body, b"ok");
+    assert_eq!(http.get("http://id.test/keys").unwrap(), b"ok");
     let credentials = "proxy-authorization: Basic YW5uOmFAYg==";
     assert_eq!(proxy.received(), ["GET http://id.test/keys", credentials]);
-    http.post("http://id.test:81/token", &[], "").unwrap();
+    http.post_form("http://id.test:81/token", None, "").unwrap();
     assert_eq!(proxy.received(), ["POST http://id.test:81/token", credentials]);
 
     // The mock has no TLS behind its tunnel.
@@ -93,7 +96,7 @@ fn requests_to_other_machines_pass_the_proxy() {
     assert_eq!(proxy.received(), ["CONNECT id.test:443"]);
 
     let socks = client("ALL_PROXY", &proxy.url.replace("http", "socks5h"));
-    assert_eq!(socks.get("http://id.test/keys").unwrap().body, b"ok");
+    assert_eq!(socks.get("http://id.test/keys").unwrap(), b"ok");
     assert_eq!(proxy.received(), ["SOCKS id.test", "GET /keys"]);
 }
 
@@ -111,7 +114,7 @@ fn a_login_on_this_machine_does_not_pass_the_proxy() {
     for name in ["http_proxy", "https_proxy", "ALL_PROXY"] {
         let client = client(name, &proxy.url);
         let url = format!("{}/api/v1", console.url);
-        let api = Service::with_variables(&url, None, TIMEOUT, &client.variables).unwrap();
+        let api = Service::with_variables(&url, None, TIMEOUT, client.variables).unwrap();
         let mut session = ConsoleSession { api, cookie: String::new() };
         session.post("login", "").unwrap();
         session.get(&["a/b".to_owned()]).unwrap();
@@ -134,22 +137,37 @@ fn the_proxy_is_selected_again_after_a_redirect() {
 
     let error = client.get(&format!("{direct}/loop")).err().unwrap();
     assert!(error.contains("redirects"), "{error}");
-    let error =
-        read_document(client.post(&format!("{direct}/to/{last}"), &[], "").unwrap()).err().unwrap();
+    let error = client.post_form(&format!("{direct}/to/{last}"), None, "").err().unwrap();
     assert!(error.contains("307") && error.contains(&last), "{error}");
 }
 
 #[test]
-fn locations_can_be_relative() {
-    let base = "https://id.test:8443/realm/keys?a=b/c".parse().unwrap();
-    for (location, expected) in [
-        ("http://other.test/x", "http://other.test/x"),
-        ("//other.test/x", "https://other.test/x"),
-        ("/x?from=http://a", "https://id.test:8443/x?from=http://a"),
-        ("x", "https://id.test:8443/realm/x"),
-        ("?v=2", "https://id.test:8443/realm/keys?v=2"),
+fn a_name_of_dots_does_not_lead_to_another_object() {
+    let server = Mock::start();
+    let api = Service::new(&server.url, None, TIMEOUT).unwrap();
+    for target in ["/config/.", "/config/%2E", "/subjects/../config?a=b"] {
+        assert!(api.request("PUT", target, &[], None).unwrap_err().contains("cannot be a name"));
+    }
+    api.request("GET", "/subjects/...?a=/../", &[], None).unwrap();
+    assert_eq!(server.received(), ["GET /subjects/...?a=/../"]);
+}
+
+#[test]
+fn only_plain_requests_to_other_machines_are_exposed() {
+    let exposed = |text: &str| is_exposed(&text.parse().unwrap());
+    for text in
+        ["http://a.test", "HTTP://a.test", "http://localhost:1@a.test", "http://127.0.0.1.a.test"]
+    {
+        assert!(exposed(text), "{text}");
+    }
+    for text in [
+        "https://a.test",
+        "http://localhost:1",
+        "http://127.0.0.2/a",
+        "http://[::1]:1",
+        "file:///a",
     ] {
-        assert_eq!(resolve(&base, location), expected);
+        assert!(!exposed(text), "{text}");
     }
 }
 
@@ -164,6 +182,6 @@ fn separators_in_fields_are_encoded() {
 fn a_header_can_have_a_token_with_a_thousand_long_groups() {
     let server = Mock::start();
     let token = format!("session={}", "x".repeat(400_000));
-    client("no_proxy", "*").post(&server.url, &[("Authorization", &token)], "").unwrap();
+    client("no_proxy", "*").post_form(&server.url, Some(&token), "").unwrap();
     assert!(server.received().iter().any(|line| line.ends_with(&token)));
 }

@@ -12,18 +12,17 @@ use object_store::gcp::{GoogleCloudStorage, GoogleCloudStorageBuilder};
 use object_store::list::PaginatedListStore;
 use object_store::{ClientConfigKey, ClientOptions, RetryConfig};
 use rustls::ClientConfig;
-use ureq::http::Uri;
 
 use super::lifecycle::LifecycleClient;
 use super::real::other;
 use super::{AwsKey, AzureCredentials, Bucket, Credentials, S3, Service, StoreError, causes};
+use crate::http::proxy::Proxy;
+use crate::http::web_url;
 use crate::{Disk as _, RealDisk};
 
 const CONNECT_TIMEOUT: Duration = Duration::from_secs(5);
 /// Enough for an object of 16 MiB on a slow connection. Callers have shorter deadlines.
 const REQUEST_TIMEOUT: Duration = Duration::from_secs(120);
-/// This machine and the services of credentials are never reached through a proxy.
-const DIRECT_HOSTS: &str = "localhost,127.0.0.0/8,::1,169.254.0.0/16,fd00:ec2::/32";
 const ALL_HOSTS: &str = "*,0.0.0.0/0,::/0";
 
 type Variables<'v> = &'v dyn Fn(&str) -> Option<String>;
@@ -81,11 +80,10 @@ pub(super) fn build(
     variables: Variables<'_>,
 ) -> Result<Clients, StoreError> {
     let server = server(bucket);
-    if !server.parse::<Uri>().is_ok_and(|url| url.host().is_some_and(|host| !host.is_empty())) {
-        return Err(other(format!("the endpoint {server} is not a valid URL")));
-    }
+    let url = web_url(&server);
+    let url = url.ok_or_else(|| other(format!("the endpoint {server} is not a valid URL")))?;
 
-    let is_http = server.starts_with("http://");
+    let is_http = url.scheme() == "http";
     let exchanges_token = matches!(
         bucket.service,
         Service::S3(S3 { credentials: Credentials::WebIdentity { .. }, .. })
@@ -334,30 +332,13 @@ fn with_proxy(
     is_http: bool,
     variables: Variables<'_>,
 ) -> Result<ClientOptions, StoreError> {
-    let read = |name: &str| {
-        [name.to_owned(), name.to_uppercase()].into_iter().find_map(|name| {
-            let value = variables(&name)?.trim().to_owned();
-            (!value.is_empty()).then_some((name, value))
-        })
+    let Some(proxy) = Proxy::of_scheme(if is_http { "http" } else { "https" }, variables) else {
+        let options = options.with_proxy_url("http://unused.invalid");
+        return Ok(options.with_proxy_excludes(ALL_HOSTS));
     };
 
-    let exceptions = read("no_proxy").map(|(_, list)| list).unwrap_or_default();
-    let proxy = read(if is_http { "http_proxy" } else { "https_proxy" });
-    let (name, url) = match proxy.or_else(|| read("all_proxy")) {
-        Some(proxy) if exceptions != "*" => proxy,
-        _ => {
-            let options = options.with_proxy_url("http://unused.invalid");
-            return Ok(options.with_proxy_excludes(ALL_HOSTS));
-        }
-    };
-
-    if ureq::Proxy::new(&url).is_err() {
-        // The value can contain a password.
-        return Err(other(format!(
-            "the variable {name} is not the URL of a proxy; write http://[USER:PASSWORD@]HOST:PORT"
-        )));
-    }
-    Ok(options.with_proxy_url(url).with_proxy_excludes(format!("{DIRECT_HOSTS},{exceptions}")))
+    proxy.check().map_err(other)?;
+    Ok(options.with_proxy_url(proxy.url).with_proxy_excludes(proxy.exceptions))
 }
 
 fn with_credentials(

@@ -122,30 +122,23 @@ pub(super) fn resolve(
 
 fn endpoint(values: &mut Values<'_>) -> Option<String> {
     let url = values.set_text(ENDPOINT)?;
-    let address = url.strip_prefix("https://").or_else(|| url.strip_prefix("http://"));
     let is_allowed = |c: char| c.is_ascii_alphanumeric() || "-_.:/[]".contains(c);
 
     if url.contains('@') {
         let reason =
             format!("the URL must not contain credentials; set {ACCESS_KEY} and {SECRET_KEY}");
         values.reject(ENDPOINT, reason);
-    } else if !address.is_some_and(|rest| rest.chars().all(is_allowed) && has_valid_port(rest)) {
+    } else if !(url.chars().all(is_allowed) && is_complete(&url)) {
         let reason = "write https://HOST[:PORT], or http://HOST[:PORT] for a server without TLS";
         values.reject(ENDPOINT, reason.to_owned());
     }
     Some(url.trim_end_matches('/').to_owned())
 }
 
-/// Whether `address`, a URL without its scheme, has a host, and a valid port or none.
-fn has_valid_port(address: &str) -> bool {
-    let authority = address.split('/').next().unwrap_or_default();
-    let is_ipv6_without_port = authority.ends_with(']');
-    match authority.rsplit_once(':') {
-        Some((host, port)) if !is_ipv6_without_port => {
-            !host.is_empty() && port.parse::<u16>().is_ok()
-        }
-        _ => !authority.is_empty(),
-    }
+/// The clients of the stores add to this text, so it must be written as the parser would write its start.
+fn is_complete(url: &str) -> bool {
+    chronik_env::http::web_url(url)
+        .is_some_and(|parsed| url.starts_with(&format!("{}://", parsed.scheme())))
 }
 
 fn is_ip_address(host: &str) -> bool {
