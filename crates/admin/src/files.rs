@@ -13,8 +13,8 @@ pub fn unless_standard_input(path: &Path) -> Option<&Path> {
 /// The text of a file as editors and shells of Windows also write it: with a byte order mark, or in UTF-16.
 ///
 /// # Errors
-/// The file cannot be read, or has more than `bytes_max` bytes.
+/// The file cannot be read, is no text, or has more than `bytes_max` bytes.
 pub fn read_text(env: &Env, path: &Path, bytes_max: u64) -> io::Result<String> {
     let path = unless_standard_input(path).unwrap_or(Path::new("/dev/stdin"));
-    Ok(chronik_config::properties::decode(&env.disk.read(path, bytes_max)?))
+    Ok(chronik_config::text::decode(&env.disk.read(path, bytes_max)?)?)
 }

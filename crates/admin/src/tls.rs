@@ -86,10 +86,8 @@ pub fn resolve(env: &Env, properties: &BTreeMap<String, String>) -> Result<Clien
 pub fn read_store(env: &Env, path: &Path) -> io::Result<Vec<u8>> {
     let read = |path: &Path| {
         let bytes = env.disk.read(path, STORE_BYTES_MAX)?;
-        let text = chronik_config::properties::decode(&bytes);
-        // A binary store has no line that begins a section of PEM.
-        let is_pem = text.lines().any(|line| line.starts_with("-----BEGIN "));
-        Ok(if is_pem { text.into_bytes() } else { bytes })
+        // A store is either binary, or text with sections of PEM.
+        Ok(chronik_config::text::decode(&bytes).map_or(bytes, String::into_bytes))
     };
     let Ok(entries) = env.disk.read_dir(path) else { return read(path) };
     let files = entries.iter().filter_map(|entry| read(&path.join(&entry.name)).ok());

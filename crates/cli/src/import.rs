@@ -163,7 +163,7 @@ fn parse(text: &str) -> Result<Vec<(String, String)>> {
         return Ok(literal.iter().map(|(name, value)| entry(name, value)).collect());
     }
 
-    let entries = java::parse(text.as_bytes()).into_iter().map(|parsed| match parsed {
+    let entries = java::parse(text).into_iter().map(|parsed| match parsed {
         Ok(parsed) => Ok(entry(&parsed.key, &parsed.value)),
         Err(error) => Err(invalid(format!("line {}: {}", error.line, error.reason))),
     });

@@ -30,6 +30,7 @@ mod settings;
 mod show;
 mod similar_keys;
 mod sources;
+pub mod text;
 
 pub use bootstrap_users::BootstrapUser;
 pub use connection_limits::{AcceptLimits, AddressLimits, ConnectionLimits};

@@ -27,30 +27,8 @@ pub struct SyntaxError {
 
 /// All entries, in order; a key can occur more than once.
 #[must_use]
-pub fn parse(bytes: &[u8]) -> Vec<Result<Entry, SyntaxError>> {
-    logical_lines(&decode(bytes)).into_iter().map(|(line, text)| entry(line, &text)).collect()
-}
-
-/// The text of a file, without a byte order mark. The file is in UTF-16, or each of its lines is in UTF-8 or, if it
-/// is not valid as that, in ISO-8859-1. Java reads all lines as ISO-8859-1, which garbles the UTF-8 of most editors.
-#[must_use]
-pub fn decode(bytes: &[u8]) -> String {
-    let utf16 = |unit: fn([u8; 2]) -> u16| {
-        let (pairs, _) = bytes.as_chunks();
-        String::from_utf16_lossy(&pairs.iter().copied().map(unit).collect::<Vec<_>>())
-    };
-    let line = |line: &[u8]| match str::from_utf8(line) {
-        Ok(text) => text.to_owned(),
-        Err(_) => line.iter().copied().map(char::from).collect(),
-    };
-    let text = match bytes {
-        [0xff, 0xfe, ..] | [1..0x80, 0, ..] => utf16(u16::from_le_bytes),
-        [0xfe, 0xff, ..] | [0, 1..0x80, ..] => utf16(u16::from_be_bytes),
-        [0xef, 0xbb, 0xbf, rest @ ..] | rest => {
-            rest.split_inclusive(|byte| matches!(byte, b'\n' | b'\r')).map(line).collect()
-        }
-    };
-    text.trim_start_matches(BYTE_ORDER_MARK).to_owned()
+pub fn parse(text: &str) -> Vec<Result<Entry, SyntaxError>> {
+    logical_lines(text).into_iter().map(|(line, text)| entry(line, &text)).collect()
 }
 
 const BYTE_ORDER_MARK: char = '\u{feff}';
@@ -152,7 +130,7 @@ mod tests {
     use super::*;
 
     fn pairs(text: &str) -> Vec<(String, String, usize)> {
-        let entries = parse(text.as_bytes()).into_iter().map(Result::unwrap);
+        let entries = parse(text).into_iter().map(Result::unwrap);
         entries.map(|entry| (entry.key, entry.value, entry.line)).collect()
     }
 
@@ -191,7 +169,7 @@ mod tests {
     fn escapes_are_those_of_java_properties() {
         assert_eq!(one(r"k=\t\n\r\f\q\u0041\u00e9\ud83d\ude00").1, "\t\n\r\u{c}qAé😀");
         for bad in [r"k=\u12", r"k=\uzzzz", r"k=\ud83d", r"k=\ud83d\u0041", r"k=\ude00"] {
-            assert!(parse(bad.as_bytes()).remove(0).is_err(), "{bad}");
+            assert!(parse(bad).remove(0).is_err(), "{bad}");
         }
     }
 
@@ -201,29 +179,9 @@ mod tests {
     }
 
     #[test]
-    fn all_usual_encodings_give_the_same_entries() {
-        let text = "# Größe\r\nk=pä\\\r\n  ß\r\n";
-        let utf16 = |text: &str, bytes: fn(u16) -> [u8; 2]| -> Vec<u8> {
-            text.encode_utf16().flat_map(bytes).collect()
-        };
-        let latin1 =
-            |text: &str| text.chars().map(|c| u8::try_from(c).unwrap()).collect::<Vec<_>>();
-        let marked = format!("\u{feff}{text}");
-        for bytes in [
-            text.as_bytes().to_vec(),
-            marked.as_bytes().to_vec(),
-            latin1(text),
-            [b"\xef\xbb\xbf".to_vec(), latin1(text)].concat(),
-            [latin1("# Größe\n"), "k=päß".into()].concat(),
-            "# first file\n\u{feff}k=päß".into(),
-            utf16(&marked, u16::to_le_bytes),
-            utf16(&marked, u16::to_be_bytes),
-            utf16(text, u16::to_le_bytes),
-            utf16(text, u16::to_be_bytes),
-        ] {
-            let expected = Entry { key: "k".into(), value: "päß".into(), line: 2 };
-            assert_eq!(parse(&bytes), [Ok(expected)], "{bytes:?}");
-        }
+    fn each_part_of_concatenated_files_can_have_a_byte_order_mark() {
+        let expected = Entry { key: "k".into(), value: "päß".into(), line: 2 };
+        assert_eq!(parse("# first file\r\n\u{feff}k=pä\\\r\n  ß\r\n"), [Ok(expected)]);
     }
 
     fn escape(text: &str) -> String {
@@ -240,9 +198,9 @@ mod tests {
         }
 
         #[test]
-        fn arbitrary_bytes_are_parsed_or_rejected(bytes in any::<Vec<u8>>()) {
-            let lines = bytes.split(|byte| b"\n\r".contains(byte)).count();
-            prop_assert!(parse(&bytes).len() <= lines);
+        fn arbitrary_text_is_parsed_or_rejected(text in "(?s).*") {
+            let lines = text.split(['\n', '\r']).count();
+            prop_assert!(parse(&text).len() <= lines);
         }
     }
 }

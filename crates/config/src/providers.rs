@@ -77,7 +77,7 @@ fn look_up(
             found.ok_or_else(|| format!("the environment variable {argument} is not set"))
         }
         ("file" | "FileConfigProvider", Some((path, key))) => {
-            let entries = properties::parse(read(Path::new(path))?.as_bytes());
+            let entries = properties::parse(&read(Path::new(path))?);
             let found = entries.into_iter().flatten().rfind(|entry| entry.key == key);
             found.map(|entry| entry.value).ok_or_else(|| format!("{path} has no key `{key}`"))
         }

@@ -87,7 +87,7 @@ impl Settings {
 
     fn add_file(&mut self, file: &ConfigFile) {
         let origin = |line| Origin::File { path: file.path.clone(), line };
-        for entry in properties::parse(file.text.as_bytes()) {
+        for entry in properties::parse(&file.text) {
             match entry {
                 Ok(entry) => self.add(entry.key, entry.value, origin(entry.line)),
                 Err(error) => self.syntax_error(origin(error.line), error.reason),

@@ -7,7 +7,7 @@ use std::{
 
 use chronik_env::{Disk, env_vars};
 
-use crate::{ConfigError, Origin, bitnami, credential_files, environment, image, properties};
+use crate::{ConfigError, Origin, bitnami, credential_files, environment, image, text};
 
 /// The maximum size of a configuration file.
 const FILE_BYTES_MAX: u64 = 4 * 1024 * 1024;
@@ -38,11 +38,13 @@ pub enum UnreadableConfig {
         /// The path as given.
         path: PathBuf,
     },
-    /// The file is not a text file.
-    #[error("{path} is not a text file; correct the path in `--config` or in the environment")]
+    /// The file is not a text file in a known encoding.
+    #[error("{path}: {error}, or correct the path in `--config` or in the environment")]
     NotText {
         /// The path as given.
         path: PathBuf,
+        /// The line.
+        error: text::NotText,
     },
 }
 
@@ -54,14 +56,12 @@ impl ConfigFile {
     pub fn read(disk: &dyn Disk, path: &Path) -> Result<Self, UnreadableConfig> {
         let io = |error| UnreadableConfig::Io { path: path.to_owned(), error };
         let bytes = disk.read(path, FILE_BYTES_MAX).map_err(io)?;
-        let text = properties::decode(&bytes);
+        let text = text::decode(&bytes)
+            .map_err(|error| UnreadableConfig::NotText { path: path.to_owned(), error })?;
         let is_pipe =
             ["/dev/stdin", "/dev/fd", "/proc/self/fd"].iter().any(|of| path.starts_with(of));
         if is_pipe && text.is_empty() {
             return Err(UnreadableConfig::EmptyPipe { path: path.to_owned() });
-        }
-        if text.contains('\0') {
-            return Err(UnreadableConfig::NotText { path: path.to_owned() });
         }
         Ok(Self { path: path.to_owned(), text })
     }

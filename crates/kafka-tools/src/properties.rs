@@ -98,7 +98,7 @@ pub(crate) fn parse_pair(text: &str) -> Result<Property, &'static str> {
     Ok((key.trim().to_owned(), value.to_owned()))
 }
 
-pub(crate) fn read_file(path: &Path) -> Result<Vec<u8>> {
-    let bytes = Env::real().disk.read(path, FILE_BYTES_MAX);
-    bytes.map_err(|error| Failure::other(format!("{}: {error}", path.display())))
+pub(crate) fn read_file(path: &Path) -> Result<String> {
+    let text = chronik_admin::files::read_text(&Env::real(), path, FILE_BYTES_MAX);
+    text.map_err(|error| Failure::other(format!("{}: {error}", path.display())))
 }

@@ -22,7 +22,7 @@ pub(super) fn read(path: &Path, only_group: Option<&str>) -> Result<OffsetsByGro
     const EXPECTED: &str = "expected GROUP,TOPIC,PARTITION,OFFSET, \
                             or TOPIC,PARTITION,OFFSET with one --group";
 
-    let text = chronik_config::properties::decode(&read_file(path)?);
+    let text = read_file(path)?;
     let mut groups = OffsetsByGroup::new();
     for (number, line) in (1..).zip(text.lines()).filter(|(_, line)| !line.trim().is_empty()) {
         let invalid = || Failure::other(format!("{}, line {number}: {EXPECTED}", path.display()));

@@ -2,7 +2,7 @@
 
 use std::io::{self, BufRead, BufReader, Read};
 
-use super::{Entry, Recipient};
+use super::{Entry, Recipient, decoded};
 
 /// Limit of the start of an input that is examined for its layout.
 const FIRST_LINE_BYTES_MAX: usize = 4 << 10;
@@ -17,8 +17,8 @@ enum Encoding {
     Raw,
     /// Lines also end with CR LF, and can begin with the byte order mark of UTF-8.
     Text,
-    /// Text that is converted to UTF-8; with the byte order of its code units.
-    Utf16(fn([u8; 2]) -> u16),
+    /// Text that was converted to UTF-8.
+    Utf16,
 }
 
 /// Hands over each line without its end, until the input ends or the recipient has enough.
@@ -35,15 +35,26 @@ pub(super) fn read(
         [0xfe | 0xff] => drop(source.by_ref().take(1).read_to_end(&mut start)?),
         _ => {}
     }
-    let (encoding, start) = match start.as_slice() {
-        start if is_raw => (Encoding::Raw, start),
-        [0xff, 0xfe] => (Encoding::Utf16(u16::from_le_bytes), &[][..]),
-        [0xfe, 0xff] => (Encoding::Utf16(u16::from_be_bytes), &[][..]),
-        start => (Encoding::Text, start),
+    let encoding = match start.as_slice() {
+        _ if is_raw => Encoding::Raw,
+        [0xff, 0xfe] | [0xfe, 0xff] => Encoding::Utf16,
+        _ => Encoding::Text,
     };
-    let mut source = BufReader::with_capacity(BUFFER_BYTES, start.chain(source));
+
+    // The decoder awaits three bytes, so it would delay a short line that a person types.
+    let source = start.as_slice().chain(source);
+    let source: Box<dyn Read> = match encoding {
+        Encoding::Utf16 => Box::new(decoded(source, None)),
+        Encoding::Raw | Encoding::Text => Box::new(source),
+    };
+    let mut source = BufReader::with_capacity(BUFFER_BYTES, source);
     for line in 1.. {
         let Some(bytes) = read_line(&mut source, encoding)? else { break };
+        if matches!(encoding, Encoding::Utf16) && has_replacement(&bytes) {
+            return Err(io::Error::other(format!(
+                "it begins like UTF-16, but line {line} is not; `--raw` sends bytes unchanged"
+            )));
+        }
         if !recipient.take(Entry::new(line, bytes), !source.buffer().contains(&b'\n')) {
             break;
         }
@@ -76,10 +87,7 @@ pub(super) fn text_of_first(bytes: &[u8]) -> Vec<u8> {
 fn read_line(source: &mut impl BufRead, encoding: Encoding) -> io::Result<Option<Vec<u8>>> {
     let mut source = source.take(LINE_BYTES_MAX);
     let mut line = Vec::new();
-    match encoding {
-        Encoding::Raw | Encoding::Text => drop(source.read_until(b'\n', &mut line)?),
-        Encoding::Utf16(unit) => line = read_utf16_line(&mut source, unit)?,
-    }
+    source.read_until(b'\n', &mut line)?;
     if source.limit() == 0 {
         return Err(io::Error::other("a line is longer than 1 GiB"));
     }
@@ -97,17 +105,9 @@ fn read_line(source: &mut impl BufRead, encoding: Encoding) -> io::Result<Option
     Ok(Some(line))
 }
 
-/// The next line with its end, in UTF-8.
-fn read_utf16_line(source: &mut impl BufRead, unit: fn([u8; 2]) -> u16) -> io::Result<Vec<u8>> {
-    let invalid =
-        || io::Error::other("it begins like UTF-16, but is not; `--raw` sends bytes unchanged");
-    let mut units = Vec::new();
-    while units.last() != Some(&u16::from(b'\n')) && !source.fill_buf()?.is_empty() {
-        let mut pair = [0; 2];
-        source.read_exact(&mut pair).map_err(|_| invalid())?;
-        units.push(unit(pair));
-    }
-    String::from_utf16(&units).map(String::into_bytes).map_err(|_| invalid())
+/// Whether the decoder has replaced invalid bytes.
+fn has_replacement(line: &[u8]) -> bool {
+    String::from_utf8_lossy(line).contains(char::REPLACEMENT_CHARACTER)
 }
 
 #[cfg(test)]

@@ -51,9 +51,6 @@ fn interpret(text: String, extension: &str, chosen: Option<Format>) -> Result<Co
     if text.trim().is_empty() {
         return Err("the file is empty".to_owned());
     }
-    if text.starts_with("Obj\u{1}") || text.contains('\0') {
-        return Err("the file is binary, and not the text of a schema".to_owned());
-    }
 
     let tree = json::parse(&text, Comments::Accepted);
     if let Some(content) = tree.as_ref().ok().and_then(|tree| of_response(tree, chosen)) {
@@ -134,7 +131,6 @@ mod tests {
             ("{\n\"message\": ,", "proto", "line 2"),
             ("type: object", "yaml", "neither"),
             ("protocol A {}", "avdl", "IDL"),
-            ("Obj\u{1}\u{4}", "avro", "binary"),
             (" \n", "avsc", "empty"),
         ] {
             let found = interpret(text.to_owned(), extension, None);

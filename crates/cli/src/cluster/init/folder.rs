@@ -109,7 +109,7 @@ impl<'e> Folder<'e> {
         let text = files::read_text(self.env, path, FILE_BYTES_MAX)
             .map_err(|error| failure_at(path, error))?;
         let mut settings = Settings::new();
-        for entry in properties::parse(text.as_bytes()) {
+        for entry in properties::parse(&text) {
             let entry = entry.map_err(|error| {
                 failure_at(path, format_args!("line {}: {}", error.line, error.reason))
             })?;

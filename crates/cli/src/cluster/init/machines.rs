@@ -258,7 +258,7 @@ mod tests {
     #[test]
     fn a_value_is_read_as_it_was_given() {
         let value = "a\\b\nnode.id=7 \u{e4}";
-        let entries = chronik_config::properties::parse(line("key", value).as_bytes());
+        let entries = chronik_config::properties::parse(&line("key", value));
         assert_eq!(Vec::from_iter(entries.into_iter().map(|entry| entry.unwrap().value)), [value]);
     }
 }
