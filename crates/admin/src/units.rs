@@ -61,7 +61,7 @@ pub fn parse_count(text: &str) -> Result<i64, String> {
     number.filter(is_exact).ok_or_else(|| "expected a number such as 1000".to_owned())
 }
 
-/// Parses `500ms`, `1h30m`, `1.5h`, `3 days` or `PT15M`.
+/// Parses `500ms`, `1h30m`, `1.5h`, `3 days` or `PT15M`. The parser of `jiff` refuses fractions of days, such as `1.5d`.
 pub fn parse_duration(text: &str) -> Result<Duration, String> {
     let parse = || {
         let text = without_iso_letters(text.trim())?;

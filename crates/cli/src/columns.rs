@@ -2,6 +2,7 @@
 
 use anstyle::Style;
 pub(crate) use chronik_admin::units::ids;
+use unicode_width::{UnicodeWidthChar as _, UnicodeWidthStr as _};
 
 use crate::style;
 
@@ -91,7 +92,7 @@ fn widths(lines: &[Vec<Cell>], limit: Option<usize>) -> Vec<usize> {
     let mut widths = vec![0; columns];
     for line in lines {
         for (width, cell) in widths.iter_mut().zip(line) {
-            *width = (*width).max(cell.text.chars().count());
+            *width = (*width).max(cell.text.width());
         }
     }
     let Some(limit) = limit else { return widths };
@@ -106,7 +107,7 @@ fn widths(lines: &[Vec<Cell>], limit: Option<usize>) -> Vec<usize> {
 
 fn push(out: &mut String, cell: &Cell, width: usize, align: Align, is_last: bool) {
     let text = shorten(&cell.text, width);
-    let padding = " ".repeat(width - text.chars().count());
+    let padding = " ".repeat(width.saturating_sub(text.width()));
     let (style, reset) = (cell.style.render(), cell.style.render_reset());
     let styled = format!("{style}{text}{reset}");
     match align {
@@ -119,16 +120,26 @@ fn push(out: &mut String, cell: &Cell, width: usize, align: Align, is_last: bool
     }
 }
 
-/// Replaces the middle of a text that is longer than `width`.
+/// Replaces the middle of a text that takes more than `width` columns of a terminal.
 pub(crate) fn shorten(text: &str, width: usize) -> String {
-    let length = text.chars().count();
-    if length <= width {
+    if text.width() <= width {
         return text.to_owned();
     }
+
     let kept = width.saturating_sub(1);
-    let start = text.chars().take(kept.div_ceil(2));
-    let end = text.chars().skip(length - kept / 2);
-    start.chain(std::iter::once('…')).chain(end).collect()
+    let start = fitting(text.chars(), kept.div_ceil(2));
+    let end = fitting(text.chars().rev(), kept / 2);
+    start.into_iter().chain(['…']).chain(end.into_iter().rev()).collect()
+}
+
+/// The first characters that fit into `width` columns.
+fn fitting(characters: impl Iterator<Item = char>, width: usize) -> Vec<char> {
+    let mut used = 0;
+    let fits = |character: &char| {
+        used += character.width().unwrap_or(1);
+        used <= width
+    };
+    characters.take_while(fits).collect()
 }
 
 #[cfg(test)]
@@ -153,6 +164,14 @@ a                           5
 a-long-name-of-a-topic  12345
 ";
         assert_eq!(plain(None), expected);
+    }
+
+    #[test]
+    fn a_chinese_character_takes_two_columns() {
+        let text = table(&COLUMNS, &[("订单组", 5), ("orders", 7)], None);
+        let expected = "NAME    SIZE\n订单组     5\norders     7\n";
+        assert_eq!(anstream::adapter::strip_str(&text).to_string(), expected);
+        assert_eq!(shorten("订单处理服务组", 8), "订单…组");
     }
 
     #[test]

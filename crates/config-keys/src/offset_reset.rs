@@ -2,6 +2,8 @@
 
 use std::time::Duration;
 
+use jiff::{SpanRelativeTo, fmt::temporal::SpanParser};
+
 /// Where a share group starts in a partition for which it has no state.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub enum OffsetReset {
@@ -24,35 +26,10 @@ impl OffsetReset {
     }
 }
 
-/// Parses `PnDTnHnMn.nS`, in which all numbers but one can be missing.
+/// Parses `PnDTnHnMn.nS`. Months and years have no fixed length, and are invalid as in Java.
 fn iso_duration(text: &str) -> Option<Duration> {
-    let text = text.to_ascii_uppercase().replace(',', ".");
-    let period = text.strip_prefix('P').filter(|rest| !rest.is_empty() && !rest.ends_with('T'))?;
-    let (mut date, mut time) = period.split_once('T').unwrap_or((period, ""));
-
-    let days = take(&mut date, 'D');
-    let hours = take(&mut time, 'H');
-    let minutes = take(&mut time, 'M');
-    let seconds = take(&mut time, 'S');
-    let (seconds, fraction) = seconds.split_once('.').unwrap_or((seconds, ""));
-    let is_fraction = fraction.len() <= 9 && fraction.bytes().all(|byte| byte.is_ascii_digit());
-    if !(date.is_empty() && time.is_empty() && is_fraction) {
-        return None;
-    }
-
-    let mut total = Duration::from_nanos(format!("{fraction:0<9}").parse().ok()?);
-    for (count, unit) in [(days, 86_400), (hours, 3600), (minutes, 60), (seconds, 1)] {
-        let seconds = count.parse::<u64>().ok()?.checked_mul(unit)?;
-        total = total.checked_add(Duration::from_secs(seconds))?;
-    }
-    i64::try_from(total.as_millis()).is_ok().then_some(total)
-}
-
-/// Removes the number with this unit from the beginning of `text`; "0" if there is none.
-fn take<'t>(text: &mut &'t str, unit: char) -> &'t str {
-    let (number, rest) = text.split_once(unit).unwrap_or(("0", text));
-    *text = rest;
-    number
+    let span = SpanParser::new().parse_span(text).ok()?;
+    span.to_duration(SpanRelativeTo::days_are_24_hours()).ok()?.try_into().ok()
 }
 
 #[cfg(test)]

@@ -170,7 +170,7 @@ fn hash() -> Cow<'static, str> {
         let script = bundle(MAIN, text).unwrap_or_default();
         let hashed: Vec<u8> = hashes.chain(script.into_bytes()).collect();
         let hash = digest(&SHA256, &hashed);
-        hash.as_ref().iter().take(8).map(|byte| format!("{byte:02x}")).collect()
+        hex::encode(hash).split_at(16).0.to_owned()
     };
     HASH.get_or_init(calculate).as_str().into()
 }

@@ -32,16 +32,14 @@ impl fmt::Display for RebuiltFlush {
         entry::put_record(&mut bytes, self.log, &JournalRecord::Flushed(self.record.clone()));
         bytes.extend(crc32c(&bytes).to_le_bytes());
 
-        write!(f, "{} ", self.file)?;
-        bytes.iter().try_for_each(|byte| write!(f, "{byte:02x}"))
+        write!(f, "{} {}", self.file, hex::encode(bytes))
     }
 }
 
 impl RebuiltFlush {
     pub(crate) fn parse(text: &str) -> Option<Self> {
         let (file, digits) = text.split_once(' ')?;
-        let byte = |at| u8::from_str_radix(digits.get(at..at + 2)?, 16).ok();
-        let bytes: Vec<u8> = (0..digits.len()).step_by(2).map(byte).collect::<Option<_>>()?;
+        let bytes = hex::decode(digits).ok()?;
         let (entries, crc) = bytes.split_last_chunk()?;
         if crc32c(entries) != u32::from_le_bytes(*crc) {
             return None;

@@ -128,7 +128,7 @@ impl Format {
                 text if uuid(text).is_some_and(|lower| lower == text) => text.to_owned(),
                 _ => return Err("it is no UUID in lower case".to_owned()),
             },
-            Self::Hex => bytes.iter().map(|byte| format!("{byte:02x}")).collect(),
+            Self::Hex => hex::encode(bytes),
         })
     }
 
@@ -148,7 +148,7 @@ impl Format {
             Self::Double => float(word).map(|number| f64::to_be_bytes(number).into()),
             Self::Boolean => word.parse::<bool>().ok().map(|flag| vec![u8::from(flag)]),
             Self::Uuid => uuid(word).map(String::into_bytes),
-            Self::Hex => parse_hex(&word.replace(' ', "")),
+            Self::Hex => hex::decode(word.replace(' ', "")).ok(),
         };
         encoded.ok_or_else(|| {
             format!("expected {}, found `{}`", self.expectation(), crate::select::shortened(whole))
@@ -198,12 +198,6 @@ pub(crate) fn is_text(bytes: &[u8]) -> bool {
     str::from_utf8(bytes).is_ok_and(|text| text.chars().all(is_typed))
 }
 
-pub(crate) fn parse_hex(digits: &str) -> Option<Vec<u8>> {
-    let (pairs, []) = digits.as_bytes().as_chunks::<2>() else { return None };
-    let digit = |byte: u8| char::from(byte).to_digit(16);
-    pairs.iter().map(|[high, low]| u8::try_from(digit(*high)? * 16 + digit(*low)?).ok()).collect()
-}
-
 fn uuid(text: &str) -> Option<String> {
     Some(Guid::parse(text)?.to_string()).filter(|lower| lower.eq_ignore_ascii_case(text))
 }
@@ -240,7 +234,7 @@ mod tests {
             (Format::String, " é", "20c3a9"),
             (Format::Hex, "00ff", "00ff"),
         ] {
-            let bytes = parse_hex(hex).unwrap();
+            let bytes = hex::decode(hex).unwrap();
             assert_eq!(format.encode(text.as_bytes()).unwrap(), bytes, "{text}");
             assert_eq!(format.decode(&bytes).unwrap(), text);
         }

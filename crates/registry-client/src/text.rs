@@ -1,12 +1,15 @@
 //! Schemas for people: indented text, and the lines in which two versions differ.
 
+use std::time::Duration;
+
 use chronik_schema::json::{self, Comments, Json, Value};
 use serde::Serialize;
+use similar::TextDiff;
 
 /// Deeper objects and arrays stay on one line if it is not longer than this.
 const LINE_BYTES_MAX: usize = 100;
-/// Limit of the table of a comparison. Beyond it, all lines between the first and last difference count as changed.
-const CELLS_MAX: usize = 4_000_000;
+/// After this time, a comparison marks more lines than necessary.
+const COMPARISON_TIME_MAX: Duration = Duration::from_secs(1);
 
 /// The text with one field per line and a final line break. Protobuf is stored in such a form.
 #[must_use]
@@ -95,63 +98,19 @@ pub struct Line {
 pub fn diff(old: &str, new: &str) -> Vec<Line> {
     let old: Vec<&str> = old.lines().collect();
     let new: Vec<&str> = new.lines().collect();
-    let is_same = |one: &str, other: &str| one.trim_end_matches(',') == other.trim_end_matches(',');
+    let old_keys: Vec<&str> = old.iter().map(|line| line.trim_end_matches(',')).collect();
+    let new_keys: Vec<&str> = new.iter().map(|line| line.trim_end_matches(',')).collect();
+    let diff = TextDiff::configure().timeout(COMPARISON_TIME_MAX).diff_slices(&old_keys, &new_keys);
 
-    // The equal lines at the start and at the end need no table.
-    let start = old.iter().zip(&new).take_while(|(one, other)| is_same(one, other)).count();
-    let ends = old.iter().skip(start).rev().zip(new.iter().skip(start).rev());
-    let end = ends.take_while(|(one, other)| is_same(one, other)).count();
-    let rows = old.len() - start - end;
-    let columns = new.len() - start - end;
-    let is_pair = |row: usize, column: usize| {
-        old.get(row).zip(new.get(column)).is_some_and(|(one, other)| is_same(one, other))
-    };
-
-    // The length of the longest common subsequence from each pair of the lines between `start` and `end` on.
-    let cells = (rows + 1).saturating_mul(columns + 1);
-    let mut lengths = vec![0_u32; if cells <= CELLS_MAX { cells } else { 0 }];
-    let at = |lengths: &[u32], row: usize, column: usize| {
-        lengths.get(row * (columns + 1) + column).copied().unwrap_or(0)
-    };
-    for index in (0..lengths.len()).rev() {
-        let row = index / (columns + 1);
-        let column = index % (columns + 1);
-        let length = match is_pair(start + row, start + column) {
-            _ if row == rows || column == columns => 0,
-            true => at(&lengths, row + 1, column + 1) + 1,
-            false => at(&lengths, row + 1, column).max(at(&lengths, row, column + 1)),
-        };
-        if let Some(cell) = lengths.get_mut(index) {
-            *cell = length;
+    let line = |old_index: Option<usize>, new_index: Option<usize>| {
+        let text = new_index.and_then(|index| new.get(index)).or_else(|| old.get(old_index?));
+        Line {
+            old: old_index.map(|index| index + 1),
+            new: new_index.map(|index| index + 1),
+            text: text.copied().unwrap_or_default().to_owned(),
         }
-    }
-
-    // At each difference, take the line whose omission leaves the longer common subsequence.
-    let mut lines = Vec::new();
-    let mut row = 0;
-    let mut column = 0;
-    while row < old.len() || column < new.len() {
-        let has_old = row < start + rows;
-        let has_new = column < start + columns;
-        let (in_old, in_new) = match (has_old, has_new) {
-            (false, false) => (true, true),
-            (true, true) if is_pair(row, column) => (true, true),
-            (true, true) => {
-                let row = row - start;
-                let column = column - start;
-                let is_removed = at(&lengths, row + 1, column) >= at(&lengths, row, column + 1);
-                (is_removed, !is_removed)
-            }
-            one_sided => one_sided,
-        };
-
-        let text = if in_new { new.get(column) } else { old.get(row) };
-        let text = text.copied().unwrap_or_default().to_owned();
-        row += usize::from(in_old);
-        column += usize::from(in_new);
-        lines.push(Line { old: in_old.then_some(row), new: in_new.then_some(column), text });
-    }
-    lines
+    };
+    diff.iter_all_changes().map(|change| line(change.old_index(), change.new_index())).collect()
 }
 
 #[cfg(test)]
@@ -191,7 +150,6 @@ mod tests {
     #[test]
     fn the_lines_contain_both_texts() {
         let rng = Rng::from_seed(7);
-        // The last texts are beyond the limit of the table.
         for length in (0..200).map(|round| round % 12).chain([5_000]) {
             let text = || -> String {
                 (0..length + rng.below(3)).map(|_| format!("{}\n", rng.below(4))).collect()

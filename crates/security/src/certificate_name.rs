@@ -94,7 +94,7 @@ fn escape(text: &str) -> String {
 fn hex(value: &Any<'_>) -> Result<String, InvalidSubject> {
     use x509_parser::asn1_rs::ToDer;
     let bytes = value.to_der_vec().map_err(|_| InvalidSubject)?;
-    Ok(bytes.iter().map(|byte| format!("{byte:02x}")).collect())
+    Ok(hex::encode(bytes))
 }
 
 #[cfg(test)]
@@ -102,8 +102,7 @@ mod tests {
     use super::*;
 
     fn name(hex: &str) -> Result<String, InvalidSubject> {
-        let digits: Vec<_> = hex.chars().map(|digit| digit.to_digit(16).unwrap() as u8).collect();
-        let der: Vec<_> = digits.chunks(2).map(|pair| pair[0] << 4 | pair[1]).collect();
+        let der = hex::decode(hex).unwrap();
         format_name(&X509Name::from_der(&der).map_err(|_| InvalidSubject)?.1)
     }
 

@@ -119,11 +119,7 @@ mod tests {
     /// Stored envelopes must stay readable. The bytes are from Python's `cryptography`.
     #[test]
     fn the_format_is_stable() {
-        let hex: String = seal(&secrets(&["new"]), [7; 12], b"password")
-            .unwrap()
-            .iter()
-            .map(|byte| format!("{byte:02x}"))
-            .collect();
+        let hex = hex::encode(seal(&secrets(&["new"]), [7; 12], b"password").unwrap());
         assert_eq!(
             hex,
             "01010707070707070707070707073d144e0ef9980ac2e011bf7a0ff2b7fe3c7fbfaf8fd66b9a"

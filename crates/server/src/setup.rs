@@ -58,7 +58,7 @@ impl<'c> PendingSetup<'c> {
             // The setup reports a schema that cannot be read.
             digest.update(&env.disk.read(&path, FILE_BYTES_MAX).unwrap_or_default());
         }
-        let digest = digest.finish().as_ref().iter().map(|byte| format!("{byte:02x}")).collect();
+        let digest = hex::encode(digest.finish());
         Ok(Some(Self { config, file, setup, digest, is_restart }))
     }
 

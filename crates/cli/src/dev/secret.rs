@@ -21,7 +21,7 @@ pub(super) fn read_or_create(env: &Env, directory: &Path) -> io::Result<Secret> 
         return Ok(Secret::new(text.trim()));
     }
 
-    let text = env.rng.bytes::<32>().map(|byte| format!("{byte:02x}")).concat();
+    let text = hex::encode(env.rng.bytes::<32>());
     env.disk.create_dir_all(directory)?;
     env.disk.write_atomically(&path, text.as_bytes())?;
     Ok(Secret::new(text))

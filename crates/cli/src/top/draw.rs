@@ -7,6 +7,7 @@ use ratatui::{
     text::{Line, Span},
     widgets::{Cell, Row, Table, TableState},
 };
+use unicode_width::UnicodeWidthStr as _;
 
 use super::{
     screen::{HELP, Screen},
@@ -26,12 +27,12 @@ pub(super) fn draw(frame: &mut Frame<'_>, screen: &Screen) {
     let [head, _, body, foot] = areas.areas(frame.area());
     frame.render_widget(title(screen), head);
     let (titles, lines) = screen.lines();
-    let name = lines.iter().map(|line| line.name.chars().count()).max().unwrap_or(0);
+    let name = lines.iter().map(|line| line.name.width()).max().unwrap_or(0);
     let name = name.clamp(12, NAME_WIDTH_MAX) as u16;
     let width = |index: usize| {
         let cells = lines.iter().filter_map(|line| line.cells.get(index));
         let title = titles.get(index).map_or(0, |title| title.len());
-        cells.map(|cell| cell.chars().count()).max().unwrap_or(0).max(title) as u16
+        cells.map(|cell| cell.width()).max().unwrap_or(0).max(title) as u16
     };
     let widths: Vec<u16> = std::iter::once(name).chain((0..titles.len()).map(width)).collect();
     let first = match (&screen.opened, screen.view) {

@@ -1,7 +1,5 @@
 //! The token of Amazon MSK: a URL with Signature Version 4 in its query, in Base64.
 
-use std::fmt::Write as _;
-
 use aws_lc_rs::{digest, hmac};
 use base64::Engine as _;
 use base64::engine::general_purpose::URL_SAFE_NO_PAD;
@@ -22,15 +20,8 @@ struct Request<'r> {
     payload_hash: &'r str,
 }
 
-fn hex(bytes: impl AsRef<[u8]>) -> String {
-    bytes.as_ref().iter().fold(String::new(), |mut text, byte| {
-        let _ = write!(text, "{byte:02x}");
-        text
-    })
-}
-
 fn sha256(text: &str) -> String {
-    hex(digest::digest(&digest::SHA256, text.as_bytes()))
+    hex::encode(digest::digest(&digest::SHA256, text.as_bytes()))
 }
 
 fn hmac_sha256(key: &[u8], text: &str) -> Vec<u8> {
@@ -66,7 +57,7 @@ fn signed_url(request: &Request<'_>, key: &AwsKey, now: Timestamp) -> String {
         signing_key = hmac_sha256(&signing_key, part);
     }
     let signature = hmac_sha256(&signing_key, &text);
-    format!("https://{host}{path}?{query}&X-Amz-Signature={}", hex(signature))
+    format!("https://{host}{path}?{query}&X-Amz-Signature={}", hex::encode(signature))
 }
 
 pub(super) fn msk_token(region: &str, key: &AwsKey, now: Timestamp) -> Secret {

@@ -117,7 +117,7 @@ pub(super) fn trusted_proxies(values: &mut Values<'_>) -> Vec<Host> {
     let mut proxies = Vec::new();
     for text in values.list(KEY) {
         match Host::parse(&text) {
-            Ok(Host::Any | Host::Range { bits: 0, .. }) => {
+            Ok(host) if host.is_unlimited() => {
                 let reason = format!(
                     "with `{text}`, each client could choose its address; list the proxies"
                 );

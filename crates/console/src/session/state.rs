@@ -148,7 +148,7 @@ pub(crate) fn after(now: Timestamp, wait: Duration) -> i64 {
 /// Random text of 64 characters.
 pub(crate) fn random_text() -> Result<String> {
     let bytes: [u8; RANDOM_BYTES] = random_bytes()?;
-    Ok(bytes.iter().map(|byte| format!("{byte:02x}")).collect())
+    Ok(hex::encode(bytes))
 }
 
 /// Text of 43 characters that reveals neither the secret nor its text for another label.

@@ -1,9 +1,8 @@
 //! The host of an entry: every client, one address, or a range of addresses (KIP-1276).
 
-use std::{
-    fmt,
-    net::{IpAddr, Ipv4Addr, Ipv6Addr},
-};
+use std::{fmt, net::IpAddr};
+
+use ipnet::IpNet;
 
 use super::WILDCARD;
 
@@ -12,13 +11,8 @@ use super::WILDCARD;
 pub enum Host {
     /// All clients.
     Any,
-    /// The clients whose address has the family and the first bits of `network`.
-    Range {
-        /// An address whose other bits are 0.
-        network: IpAddr,
-        /// The number of compared bits; all of them for one address.
-        bits: u32,
-    },
+    /// One address, or a range whose address has no bits beyond its prefix.
+    Range(IpNet),
 }
 
 /// A text that matches no client.
@@ -35,7 +29,7 @@ pub enum InvalidHost {
     Network,
     /// The text after the slash is not a number up to this one.
     #[error("the slash must be followed by a number of bits from 0 to {0}")]
-    Bits(u32),
+    Bits(u8),
     /// An IPv4 range in the notation of IPv6.
     #[error("write a range of IPv4 addresses in their own notation, such as 10.0.0.0/8")]
     Mapped,
@@ -52,7 +46,7 @@ impl Host {
         }
         let Some((network, bits)) = text.split_once('/') else {
             let network = parse_address(text).ok_or(InvalidHost::Name)?.to_canonical();
-            return Ok(Self::Range { network, bits: width(network) });
+            return Ok(Self::Range(network.into()));
         };
 
         let network = parse_address(network).ok_or(InvalidHost::Network)?;
@@ -64,15 +58,24 @@ impl Host {
             IpAddr::V4(_) => digits(bits, 2),
             IpAddr::V6(_) => bits.parse().ok(),
         };
-        let bits = bits.filter(|bits| *bits <= width(network));
-        let bits = bits.ok_or(InvalidHost::Bits(width(network)))?;
-        Ok(Self::Range { network: masked(network, bits), bits })
+        let range = bits.and_then(|bits| IpNet::new(network, u8::try_from(bits).ok()?).ok());
+        let range = range.ok_or(InvalidHost::Bits(IpNet::from(network).max_prefix_len()))?;
+        Ok(Self::Range(range.trunc()))
     }
 
     /// Whether the text is a host that nodes without support for ranges store, but match with no client.
     #[must_use]
     pub fn requires_ranges(text: &str) -> bool {
-        text.parse::<IpAddr>().is_err() && matches!(Self::parse(text), Ok(Self::Range { .. }))
+        text.parse::<IpAddr>().is_err() && matches!(Self::parse(text), Ok(Self::Range(_)))
+    }
+
+    /// Whether it contains all addresses of IPv4 or of IPv6.
+    #[must_use]
+    pub fn is_unlimited(self) -> bool {
+        match self {
+            Self::Any => true,
+            Self::Range(range) => range.prefix_len() == 0,
+        }
     }
 
     /// Whether a client belongs to the host. An IPv4 client must have an IPv4 address, not a mapped one.
@@ -80,7 +83,7 @@ impl Host {
     pub fn contains(self, client: IpAddr) -> bool {
         match self {
             Self::Any => true,
-            Self::Range { network, bits } => masked(client, bits) == network,
+            Self::Range(range) => range.contains(&client),
         }
     }
 }
@@ -90,11 +93,13 @@ impl fmt::Display for Host {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match *self {
             Self::Any => f.write_str(WILDCARD),
-            Self::Range { network, bits } if bits < width(network) => write!(f, "{network}/{bits}"),
-            Self::Range { network: IpAddr::V4(address), .. } => write!(f, "{address}"),
-            Self::Range { network: IpAddr::V6(address), .. } => {
-                f.write_str(&address.segments().map(|segment| format!("{segment:x}")).join(":"))
+            Self::Range(range) if range.prefix_len() < range.max_prefix_len() => {
+                write!(f, "{range}")
             }
+            Self::Range(IpNet::V4(single)) => write!(f, "{}", single.addr()),
+            Self::Range(IpNet::V6(single)) => f.write_str(
+                &single.addr().segments().map(|segment| format!("{segment:x}")).join(":"),
+            ),
         }
     }
 }
@@ -117,22 +122,6 @@ fn parse_address(text: &str) -> Option<IpAddr> {
 fn digits(text: &str, max: usize) -> Option<u32> {
     let is_number = text.len() <= max && text.bytes().all(|byte| byte.is_ascii_digit());
     if is_number { text.parse().ok() } else { None }
-}
-
-fn width(address: IpAddr) -> u32 {
-    if address.is_ipv4() { Ipv4Addr::BITS } else { Ipv6Addr::BITS }
-}
-
-/// The address with only its first bits.
-fn masked(address: IpAddr, bits: u32) -> IpAddr {
-    match address {
-        IpAddr::V4(address) => {
-            Ipv4Addr::from(address.to_bits() & !u32::MAX.unbounded_shr(bits)).into()
-        }
-        IpAddr::V6(address) => {
-            Ipv6Addr::from(address.to_bits() & !u128::MAX.unbounded_shr(bits)).into()
-        }
-    }
 }
 
 #[cfg(test)]

@@ -61,7 +61,8 @@ const INVALID_RANGE: Refusal = Refusal {
     message: "The range is not within the file.",
 };
 
-/// The bytes that a `Range` header names; `None` if the file has none of them.
+/// The bytes that a `Range` header names; `None` if the file has none of them. The crate `headers` refuses a suffix that
+/// is longer than the file, which RFC 9110 allows.
 fn parse_range(text: &str, size: u64) -> Option<Range<u64>> {
     let range = match text.strip_prefix("bytes=")?.split_once('-')? {
         ("", last) => size.saturating_sub(last.parse().ok()?)..size,

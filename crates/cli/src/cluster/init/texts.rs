@@ -26,7 +26,7 @@ pub(super) struct Secrets {
 
 impl Secrets {
     pub fn generate(env: &Env) -> Self {
-        let secret = || String::from_iter(env.rng.bytes::<24>().map(|byte| format!("{byte:02x}")));
+        let secret = || hex::encode(env.rng.bytes::<24>());
         Self { cluster: secret(), admin: secret(), prometheus: secret() }
     }
 }

@@ -13,7 +13,6 @@ use super::{
     number::{self, DecimalMark},
     time::{TimeError, TimeRules},
 };
-use crate::formats::parse_hex;
 
 const NULL: &str = "null";
 /// Null in the text files of PostgreSQL and MySQL.
@@ -106,6 +105,6 @@ pub(super) fn bytes(cell: &str) -> Option<String> {
         return compact(cell.as_bytes());
     }
     let digits = cell.strip_prefix(r"\x").or_else(|| cell.strip_prefix(r"\\x"))?;
-    let bytes = parse_hex(digits)?;
+    let bytes = hex::decode(digits).ok()?;
     Some(format!(r#"{{"base64":"{}"}}"#, STANDARD.encode(bytes)))
 }
