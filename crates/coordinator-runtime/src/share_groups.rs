@@ -21,9 +21,8 @@ use chronik_coordinator::group::{ChangeSharePartitions, ShareChange, SharePartit
 use chronik_coordinator::share_state::{
     InitialState, Replace, SharePartitionKey, SharePosition, StateSummary, coordinator_epoch,
 };
-use chronik_core::tasks::Backoff;
 use chronik_metadata::{MetadataImage, Topic};
-use chronik_types::{ErrorCode, LeaderEpoch, Offset, TopicId, TopicPartition};
+use chronik_types::{Backoff, ErrorCode, LeaderEpoch, Offset, TopicId, TopicPartition};
 use futures_util::future::join_all;
 
 use crate::coordinator::internal_client;

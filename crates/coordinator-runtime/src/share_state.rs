@@ -23,9 +23,8 @@ use chronik_coordinator::share_state::{
 };
 use chronik_core::controller::auto_create;
 use chronik_core::partition::Partition;
-use chronik_core::tasks::Backoff;
 use chronik_types::internal_topics::SHARE_GROUP_STATE;
-use chronik_types::{BrokerId, ErrorCode};
+use chronik_types::{Backoff, BrokerId, ErrorCode};
 
 use crate::Coordinators;
 

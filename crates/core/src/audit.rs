@@ -22,7 +22,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use chronik_types::internal_topics::AUDIT;
-use chronik_types::{ErrorCode, Timestamp};
+use chronik_types::{Backoff, ErrorCode, Timestamp};
 use parking_lot::Mutex;
 use serde::{Deserialize, Serialize};
 use tokio::sync::Notify;
@@ -30,7 +30,6 @@ use tokio::sync::Notify;
 pub use self::backlog_file::{load_backlog, save_backlog};
 use self::change::RoutineEvents;
 pub use self::change::{Change, Outcome};
-use crate::tasks::Backoff;
 use crate::{Core, internal_log};
 
 /// The time in which equal events are counted.

@@ -17,7 +17,7 @@ use std::time::Duration;
 
 use chronik_env::Clock;
 use chronik_raft::CommittedImage;
-use chronik_types::{BrokerId, Monotonic};
+use chronik_types::{Backoff, BrokerId, Monotonic};
 use parking_lot::Mutex;
 use tokio::sync::watch;
 use tokio::time::Sleep;
@@ -32,35 +32,6 @@ kinds! {
 
 /// Failures become a problem after this time. A change of a leader or of the controller takes less.
 pub const LASTING: Duration = Duration::from_secs(60);
-
-/// Waits that double from the first to the longest one.
-#[derive(Clone, Copy, Debug)]
-pub struct Backoff {
-    first: Duration,
-    longest: Duration,
-    next: Duration,
-}
-
-impl Backoff {
-    pub const fn new(first: Duration, longest: Duration) -> Self {
-        Self { first, longest, next: first }
-    }
-
-    /// The wait before the next attempt.
-    pub fn step(&mut self) -> Duration {
-        let wait = self.next;
-        self.next = wait.saturating_mul(2).min(self.longest);
-        wait
-    }
-
-    pub fn is_longest(&self) -> bool {
-        self.next >= self.longest
-    }
-
-    pub fn reset(&mut self) {
-        self.next = self.first;
-    }
-}
 
 /// The tasks of a node whose last attempt has failed.
 #[derive(Default)]

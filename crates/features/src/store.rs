@@ -19,7 +19,7 @@ use chronik_core::Core;
 use chronik_env::Clock;
 use chronik_env::store::{ObjectInfo, ObjectStore, Page, StoreError, StoreErrorKind, StoreFuture};
 use chronik_metadata::MetadataImage;
-use chronik_tier::{Backoff, Cause, CauseKind, Listing, TransferTime, Window};
+use chronik_tier::{Cause, CauseKind, Listing, SharedPause, TransferTime, Window};
 use chronik_types::{Monotonic, Uuid};
 use parking_lot::Mutex;
 use tokio::sync::{Notify, Semaphore};
@@ -165,7 +165,7 @@ pub struct Store {
     cluster_id: Uuid,
     /// The catalogs that this broker has seen in the store. Only the tier updates them.
     pub(crate) listing: Mutex<Listing>,
-    backoff: Mutex<Backoff>,
+    shared_pause: Mutex<SharedPause>,
     lanes: [Lane; 4],
     /// The name of the newest catalog of this cluster that this broker has listed. Another store
     /// does not have it.
@@ -193,7 +193,7 @@ impl Store {
             clock: Arc::clone(&core.env.clock),
             cluster_id: core.cluster_id,
             listing: Mutex::default(),
-            backoff: Mutex::default(),
+            shared_pause: Mutex::default(),
             lanes,
             identity: Mutex::default(),
             confirmations_begun: AtomicU64::new(0),
@@ -309,7 +309,7 @@ impl Store {
         let first_at = self.clock.monotonic();
         let mut attempt = 0;
         loop {
-            let wait = self.backoff.lock().wait(self.clock.monotonic(), attempt);
+            let wait = self.shared_pause.lock().wait(self.clock.monotonic(), attempt);
             if !wait.is_zero() {
                 tokio::time::sleep(wait).await;
             }
@@ -330,7 +330,7 @@ impl Store {
             let Err(error) = result else {
                 requests.succeeded += 1;
                 requests.failure = None;
-                self.backoff.lock().on_success();
+                self.shared_pause.lock().on_success();
                 return result;
             };
 
@@ -338,11 +338,11 @@ impl Store {
             attempt += 1;
             match error.kind {
                 StoreErrorKind::NotFound if operation == Operation::Get => return Err(error),
-                StoreErrorKind::Throttled => self.backoff.lock().on_throttled(ended_at),
+                StoreErrorKind::Throttled => self.shared_pause.lock().on_throttled(ended_at),
                 _ => {}
             }
 
-            let is_last = attempt >= Backoff::ATTEMPTS || error.kind.is_denied();
+            let is_last = attempt >= SharedPause::ATTEMPTS || error.kind.is_denied();
             if is_last || has_timed_out {
                 let cause = self.cause(operation, &error);
                 if requests.failure.replace((cause.clone(), ended_at)).is_none() {
@@ -506,7 +506,7 @@ impl Store {
         self.pace(Operation::Get, range_bytes).await;
 
         let mut reason = "it is missing or too short".to_owned();
-        for _ in 0..Backoff::ATTEMPTS {
+        for _ in 0..SharedPause::ATTEMPTS {
             let bytes = match self.get(name, range.clone()).await {
                 Ok(bytes) => bytes,
                 Err(error) if error.kind == StoreErrorKind::NotFound => {

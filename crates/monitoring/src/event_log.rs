@@ -26,11 +26,10 @@ use std::time::Duration;
 
 use chronik_core::event::{Event, EventSink, Severity};
 use chronik_core::internal_log;
-use chronik_core::tasks::Backoff;
 use chronik_log::RecoveryReport;
 use chronik_metadata::MetadataImage;
 use chronik_types::internal_topics::{AUDIT, HISTORY};
-use chronik_types::{BrokerId, ErrorCode, Offset, Timestamp};
+use chronik_types::{Backoff, BrokerId, ErrorCode, Offset, Timestamp};
 use parking_lot::Mutex;
 use serde::Serialize;
 use tokio::sync::Notify;

@@ -11,6 +11,7 @@ use chronik_env::{
     Env,
     net::{self, Keepalive, ListenOptions, TcpListener, TcpStream},
 };
+use chronik_types::Backoff;
 
 use crate::{ListenerInfo, ListenerOptions, server::BindError, tls::TlsListener};
 
@@ -86,20 +87,19 @@ impl Listener {
         on_connection: impl Fn(TcpStream, SocketAddr) -> F,
         on_error: impl Fn(&io::Error),
     ) {
-        let mut backoff = ACCEPT_BACKOFF_MIN;
+        let mut backoff = Backoff::new(ACCEPT_BACKOFF_MIN, ACCEPT_BACKOFF_MAX);
         loop {
             match self.socket.accept().await {
                 Ok((stream, mut peer)) => {
                     // A socket for both versions reports IPv4 clients as `::ffff:a.b.c.d`.
                     peer.set_ip(peer.ip().to_canonical());
-                    backoff = ACCEPT_BACKOFF_MIN;
+                    backoff.reset();
                     on_connection(stream, peer).await;
                 }
                 Err(error) if is_connection_error(&error) => {}
                 Err(error) => {
                     on_error(&error);
-                    tokio::time::sleep(backoff).await;
-                    backoff = (backoff * 2).min(ACCEPT_BACKOFF_MAX);
+                    tokio::time::sleep(backoff.step()).await;
                 }
             }
         }

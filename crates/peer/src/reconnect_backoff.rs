@@ -7,22 +7,22 @@
 use std::time::Duration;
 
 use chronik_env::{Clock, Rng};
-use chronik_types::Monotonic;
+use chronik_types::{Backoff, Monotonic};
 use parking_lot::Mutex;
 use tokio::{sync::Notify, time::sleep};
 
 /// The backoff for one peer on one channel.
 #[derive(Debug, Default)]
 pub(crate) struct ReconnectBackoff {
-    state: Mutex<BackoffState>,
+    /// `None` after a success.
+    failing: Mutex<Option<Failing>>,
     reset_notify: Notify,
 }
 
-#[derive(Debug, Default)]
-struct BackoffState {
-    failures: u32,
-    /// Time of the next attempt; set exactly while `failures` is not zero.
-    next: Option<Monotonic>,
+#[derive(Clone, Copy, Debug)]
+struct Failing {
+    backoff: Backoff,
+    next_attempt: Monotonic,
 }
 
 impl ReconnectBackoff {
@@ -30,11 +30,11 @@ impl ReconnectBackoff {
     pub(crate) async fn wait(&self, clock: &dyn Clock) {
         loop {
             let reset_notify = self.reset_notify.notified();
-            let Some(next) = self.state.lock().next else { return };
+            let Some(Failing { next_attempt, .. }) = *self.failing.lock() else { return };
             tokio::select! {
                 biased;
                 () = reset_notify => {}
-                () = sleep(next.since(clock.monotonic())) => return,
+                () = sleep(next_attempt.since(clock.monotonic())) => return,
             }
         }
     }
@@ -47,26 +47,22 @@ impl ReconnectBackoff {
         max: Duration,
         rng: &Rng,
     ) -> bool {
-        let mut state = self.state.lock();
-        let wait = wait_after(state.failures, min, max);
+        let mut failing = self.failing.lock();
+        let mut backoff =
+            failing.map_or(Backoff::new(min.min(max), max), |failing| failing.backoff);
+        let wait = backoff.step();
         let micros = u64::try_from(wait.as_micros() / 2).unwrap_or(u64::MAX);
         let random = Duration::from_micros(rng.below(micros.saturating_add(1)));
-        state.failures = state.failures.saturating_add(1);
-        state.next = Some(now.after(wait / 2 + random));
-        state.failures == 1
+
+        let next_attempt = now.after(wait / 2 + random);
+        failing.replace(Failing { backoff, next_attempt }).is_none()
     }
 
     /// Ends the backoff: after a successful attempt, or when the next one is likely to succeed.
     pub(crate) fn reset(&self) {
-        *self.state.lock() = BackoffState::default();
+        *self.failing.lock() = None;
         self.reset_notify.notify_waiters();
     }
-}
-
-/// The longest wait after `failures` earlier failures.
-fn wait_after(failures: u32, min: Duration, max: Duration) -> Duration {
-    let factor = 1u32.checked_shl(failures).unwrap_or(u32::MAX);
-    min.checked_mul(factor).unwrap_or(max).min(max)
 }
 
 #[cfg(test)]
@@ -104,9 +100,6 @@ mod tests {
             waits.push(waited);
         }
         assert_ne!(waits[3], waits[4]);
-        for failures in [31, 32, 1000] {
-            assert_eq!(wait_after(failures, MIN, MAX), MAX);
-        }
     }
 
     #[tokio::test(start_paused = true)]

@@ -13,7 +13,7 @@ use chronik_schema::{
     Format, Schema,
     framing::{Framed, KEY_HEADER, SchemaId, VALUE_HEADER},
 };
-use chronik_types::Monotonic;
+use chronik_types::{Backoff, Monotonic};
 use parking_lot::Mutex;
 
 use super::{Error, Registry, Result};
@@ -148,7 +148,7 @@ struct Failures {
 
 struct Outage {
     end: Monotonic,
-    pause: Duration,
+    backoff: Backoff,
     error: Error,
 }
 
@@ -247,11 +247,10 @@ impl Cache {
                 self.schemas.insert(key, schema.clone());
             }
             Err(error) if error.is_outage() => {
-                let pause = match outage {
-                    Some(outage) => (outage.pause * 2).min(OUTAGE_PAUSE_MAX),
-                    None => OUTAGE_PAUSE_MIN,
-                };
-                self.outage = Some(Outage { end: now.after(pause), pause, error: error.clone() });
+                let first = Backoff::new(OUTAGE_PAUSE_MIN, OUTAGE_PAUSE_MAX);
+                let mut backoff = outage.map_or(first, |outage| outage.backoff);
+                let end = now.after(backoff.step());
+                self.outage = Some(Outage { end, backoff, error: error.clone() });
             }
             Err(error) => {
                 self.failures.retain(|_, failures| now < failures.end);

@@ -19,7 +19,7 @@ use std::{
 
 use bytes::Bytes;
 use chronik_client::{ConsumedRecord, Error, FetchedPartition, Found, PartitionName, Topics};
-use chronik_types::{ErrorCode, Monotonic, Uuid};
+use chronik_types::{Backoff, ErrorCode, Monotonic, Uuid};
 use tokio::{
     task::{AbortHandle, JoinSet},
     time::{sleep, timeout},
@@ -79,7 +79,7 @@ pub(crate) struct Follower {
     tasks: JoinSet<(Watched, Event)>,
     /// When the leaders must be found again.
     locate_at: Option<Monotonic>,
-    pause: Duration,
+    backoff: Backoff,
     failure: Option<ApiError>,
 }
 
@@ -128,7 +128,7 @@ impl Follower {
             leaders: BTreeMap::new(),
             tasks: JoinSet::new(),
             locate_at: Some(proxy.now()),
-            pause: PAUSE_MIN,
+            backoff: Backoff::new(PAUSE_MIN, PAUSE_MAX),
             failure: None,
         }
     }
@@ -369,7 +369,7 @@ impl Follower {
     fn note_recovery(&mut self) {
         let is_fetching = |leader: &Leader| matches!(leader.phase, Phase::Fetching(_));
         if self.locate_at.is_none() && !self.leaders.values().any(is_fetching) {
-            self.pause = PAUSE_MIN;
+            self.backoff.reset();
             self.failure = None;
         }
     }
@@ -377,8 +377,7 @@ impl Follower {
     fn fail(&mut self, error: ApiError) {
         self.failure = Some(error);
         if self.locate_at.is_none() {
-            self.locate_at = Some(self.proxy.now().after(self.pause));
-            self.pause = (self.pause * 2).min(PAUSE_MAX);
+            self.locate_at = Some(self.proxy.now().after(self.backoff.step()));
         }
     }
 }

@@ -13,7 +13,6 @@
 //! **Not here:** the records (`chronik-metadata`), their fencing (`chronik-controller`), requests to the store
 //! (`chronik-features`). `docs/formats/tier.md` describes the formats.
 
-mod backoff;
 pub mod catalog;
 mod cause;
 pub mod garbage;
@@ -28,12 +27,12 @@ mod pacing;
 mod pointer;
 mod retention;
 mod retention_round;
+mod shared_pause;
 #[cfg(test)]
 mod tests;
 pub mod undo;
 mod upload;
 
-pub use backoff::Backoff;
 pub use cause::{Cause, CauseKind};
 pub use index::{Objects, Recovered, clip, earlier_after, slice};
 pub use keep::KeepReason;
@@ -46,4 +45,5 @@ pub use pacing::{ReadPace, TransferTime, Window};
 pub use pointer::{LocalLog, continues, has_gap, must_copy_again, with_object, with_start};
 pub use retention::{ExpiryPolicy, Retention, Trimmed, UploadedAt, check_local_expiry};
 pub use retention_round::{RetentionRound, RetentionWork, TierExit, as_backup, without_backup};
+pub use shared_pause::SharedPause;
 pub use upload::{Pending, SeenEnds, Upload, UploadTimes};

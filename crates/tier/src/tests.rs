@@ -313,11 +313,11 @@ fn a_broker_owns_the_store_while_it_lists_and_has_read_an_own_catalog_and_knows_
 
 #[test]
 fn throttled_requests_share_one_growing_pause() {
-    let mut backoff = Backoff::default();
+    let mut shared_pause = SharedPause::default();
     let at = |ms| Monotonic(Duration::from_millis(ms));
-    [0, 1, 2, 100].into_iter().for_each(|ms| backoff.on_throttled(at(ms)));
-    assert_eq!(backoff.wait(at(100), 0), Duration::from_millis(200));
-    assert_eq!(backoff.wait(at(300), 0), Duration::ZERO);
+    [0, 1, 2, 100].into_iter().for_each(|ms| shared_pause.on_throttled(at(ms)));
+    assert_eq!(shared_pause.wait(at(100), 0), Duration::from_millis(200));
+    assert_eq!(shared_pause.wait(at(300), 0), Duration::ZERO);
 }
 
 proptest! {

@@ -5,6 +5,7 @@
 //! compiler rejects a leader epoch where an offset is expected.
 
 mod acks;
+mod backoff;
 mod crc;
 mod epoch;
 mod error_code;
@@ -23,6 +24,7 @@ mod uuid;
 pub mod varint;
 
 pub use acks::{Acks, InvalidAcks};
+pub use backoff::Backoff;
 pub use crc::{crc32c, crc32c_combined, crc32c_of_parts};
 pub use epoch::{BrokerEpoch, LeaderEpoch, ProducerEpoch};
 pub use error_code::ErrorCode;

@@ -14,11 +14,10 @@ use std::time::Duration;
 use chronik_config::IdentityProvider;
 use chronik_core::Core;
 use chronik_core::problem::Problem;
-use chronik_core::tasks::Backoff;
 use chronik_env::{Env, blocking, http};
 use chronik_monitoring::problems::kinds::PROVIDER_KEYS_MISSING;
 use chronik_security::sasl::{TokenKeys, TokenVerifier};
-use chronik_types::{BrokerId, Monotonic};
+use chronik_types::{Backoff, BrokerId, Monotonic};
 use parking_lot::RwLock;
 
 use self::saved::SavedKeys;

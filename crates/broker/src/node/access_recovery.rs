@@ -14,8 +14,8 @@ use chronik_controller::{
 };
 use chronik_core::audit::Outcome;
 use chronik_core::controller::scram_changes;
-use chronik_core::tasks::Backoff;
 use chronik_metadata::{ConfigResource, MetadataImage};
+use chronik_types::Backoff;
 
 use crate::node::start::primary_dir;
 use crate::request::audit;

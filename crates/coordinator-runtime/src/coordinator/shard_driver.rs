@@ -12,13 +12,12 @@ use chronik_core::metrics;
 use chronik_core::partition::Partition;
 use chronik_core::partition::latch::Latch;
 use chronik_core::partition::offset_waiters::AckCondition;
-use chronik_core::tasks::Backoff;
 use chronik_env::LogLimit;
 use chronik_journal::WriteClass;
 use chronik_log::{AdmitError, AppendInfo, AppendOrigin};
 use chronik_protocol::batch::{BatchBuilder, BatchHeader};
 use chronik_protocol::validate::ValidBatch;
-use chronik_types::{ErrorCode, LeaderEpoch, Offset, Timestamp};
+use chronik_types::{Backoff, ErrorCode, LeaderEpoch, Offset, Timestamp};
 use tokio::sync::{Notify, oneshot, watch};
 
 use crate::coordinator::fair_lock::FairLock;

@@ -11,12 +11,11 @@ use std::time::Duration;
 
 use chronik_controller::{CORDON_LEVEL, RECORD_VERSION};
 use chronik_env::Disk;
-use chronik_types::DirectoryId;
+use chronik_types::{Backoff, DirectoryId};
 
 use crate::Core;
 use crate::node::versioned_text;
 use crate::problem::by_count;
-use crate::tasks::Backoff;
 
 const FILE: &str = "directory-contents";
 const INTERVAL: Duration = Duration::from_secs(5);

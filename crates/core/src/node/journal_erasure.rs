@@ -9,10 +9,10 @@ use std::time::Duration;
 
 use chronik_journal::Erasure;
 use chronik_log::{FlushError, Volume};
+use chronik_types::Backoff;
 
 use crate::Core;
 use crate::node::timed_flush::flush_in_steps;
-use crate::tasks::Backoff;
 
 /// The longest wait for the first round, because the files of earlier runs can have any age. Until then, the disk
 /// belongs to the replicas that catch up.

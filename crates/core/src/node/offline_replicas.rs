@@ -15,11 +15,10 @@ use std::time::Duration;
 use chronik_controller::{AlterOfflineReplicas, ApiError, Request, Response};
 use chronik_log::{Volume, VolumeHealth};
 use chronik_metadata::{MetadataImage, MinIsrRule};
-use chronik_types::{BrokerEpoch, BrokerId, Monotonic, TopicPartition};
+use chronik_types::{Backoff, BrokerEpoch, BrokerId, Monotonic, TopicPartition};
 
 use crate::Core;
 use crate::controller::ControllerError;
-use crate::tasks::Backoff;
 
 const CHECK_INTERVAL: Duration = Duration::from_millis(500);
 const TIMEOUT: Duration = Duration::from_secs(5);

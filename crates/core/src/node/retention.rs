@@ -7,13 +7,12 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use chronik_log::Volume;
-use chronik_types::Offset;
+use chronik_types::{Backoff, Offset};
 use tokio::time::MissedTickBehavior;
 
 use crate::Core;
 use crate::node::cleanup_pause;
 use crate::partition::orphaned_logs::OrphanedLogs;
-use crate::tasks::Backoff;
 
 /// The longest wait for the first round. Until then, the disk belongs to clients and replicas that return after a start.
 const FIRST_ROUND_DELAY: Duration = Duration::from_secs(30);

@@ -12,11 +12,10 @@ use std::path::PathBuf;
 use std::sync::Arc;
 
 use chronik_log::{CompactionError, Log};
-use chronik_types::{Offset, Timestamp, TopicId, TopicPartition};
+use chronik_types::{Backoff, Offset, Timestamp, TopicId, TopicPartition};
 
 use crate::Core;
 use crate::node::{cleanup_pause, compaction, versioned_text};
-use crate::tasks::Backoff;
 
 const FILE: &str = "trimmed-logs";
 

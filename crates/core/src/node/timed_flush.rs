@@ -5,10 +5,10 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use chronik_log::{FlushError, Volume};
+use chronik_types::Backoff;
 
 use crate::Core;
 use crate::node::retention::open_all_logs;
-use crate::tasks::Backoff;
 
 /// The longest wait for the first round, because the records of earlier runs can have any age.
 const FIRST_ROUND_DELAY: Duration = Duration::from_secs(60);

@@ -11,13 +11,12 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use chronik_env::Disk;
-use chronik_types::TopicId;
+use chronik_types::{Backoff, TopicId};
 use parking_lot::Mutex;
 use tokio::sync::Notify;
 
 use crate::Core;
 use crate::node::versioned_text;
-use crate::tasks::Backoff;
 
 const FILE: &str = "cached-topics";
 const KEY: &str = "topic";

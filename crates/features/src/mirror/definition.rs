@@ -7,13 +7,12 @@ use chronik_client::{Client, Options, Topics};
 use chronik_config::NodeAuthentication;
 use chronik_controller::{ApiError, MirrorChange, check_recovery_level};
 use chronik_core::Core;
-use chronik_core::tasks::Backoff;
 use chronik_metadata::record;
 use chronik_mirror::{Cause, CauseKind, Selection};
 use chronik_protocol::messages::AlterMirrorRequest;
 use chronik_protocol::records::{decode_versioned, encode_versioned};
 use chronik_security::envelope;
-use chronik_types::{ErrorCode, Secret};
+use chronik_types::{Backoff, ErrorCode, Secret};
 use futures_util::future::join_all;
 
 use super::Context;

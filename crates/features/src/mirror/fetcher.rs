@@ -13,7 +13,6 @@ use std::time::Duration;
 
 use chronik_client::{Connection, ConnectionOptions, Error, Rejection};
 use chronik_controller::unassigned_producer_ids;
-use chronik_core::tasks::Backoff;
 use chronik_log::ProducerSummary;
 use chronik_mirror::{
     Cause, CauseKind, EpochEnd, Fetched, Limits, OpenTransaction, PartitionCopy, Step,
@@ -23,7 +22,7 @@ use chronik_protocol::messages::{
     FetchPartitionData, FetchRequest, ListOffsetsPartition, ListOffsetsRequest, ListOffsetsTopic,
     OffsetForLeaderEpochRequest, OffsetForLeaderPartition, OffsetForLeaderTopic,
 };
-use chronik_types::{ErrorCode, HostPort, LeaderEpoch, Monotonic, Offset, Uuid};
+use chronik_types::{Backoff, ErrorCode, HostPort, LeaderEpoch, Monotonic, Offset, Uuid};
 use futures_util::future::join_all;
 use parking_lot::Mutex;
 use tokio::sync::{Notify, watch};

@@ -9,12 +9,11 @@ use chronik_client::{Broker, LeaderEpochs, Metadata, Topics};
 use chronik_controller::{MirrorChange, PartitionFact, PartitionReport};
 use chronik_core::error::RequestError;
 use chronik_core::partition::Partition;
-use chronik_core::tasks::Backoff;
 use chronik_core::tasks::led_partitions::{self, LedPartitions, PartitionTask};
 use chronik_metadata::record::Halt;
 use chronik_metadata::{MetadataImage, Topic};
 use chronik_mirror::{Cause, CauseKind, rate_share};
-use chronik_types::{HostPort, Monotonic, TopicPartition};
+use chronik_types::{Backoff, HostPort, Monotonic, TopicPartition};
 use tokio::sync::watch;
 use tokio::task::JoinSet;
 

@@ -5,8 +5,9 @@
 
 use std::time::Duration;
 
-use chronik_core::tasks::{Backoff, Retry};
+use chronik_core::tasks::Retry;
 use chronik_mirror::Cause;
+use chronik_types::Backoff;
 use tokio::time::Sleep;
 
 use super::Context;

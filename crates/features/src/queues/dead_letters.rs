@@ -23,10 +23,9 @@ use chronik_core::error::read_error_code;
 use chronik_core::event::{Event, Severity};
 use chronik_core::leader_append::{Confirmation, LeaderAppend, Target};
 use chronik_core::reader::remote;
-use chronik_core::tasks::Backoff;
 use chronik_log::{AppendOrigin, ReadError, ReadLimit, Visibility};
 use chronik_share::Counts;
-use chronik_types::{ErrorCode, Monotonic, Offset, TopicId, TopicPartition};
+use chronik_types::{Backoff, ErrorCode, Monotonic, Offset, TopicId, TopicPartition};
 use letters::{Letter, LetterSource};
 
 use crate::mutations;

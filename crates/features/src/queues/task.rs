@@ -10,9 +10,8 @@ use chronik_core::partition::Partition;
 use chronik_core::partition::latch::Latch;
 use chronik_core::partition::offset_waiters::AckCondition;
 use chronik_core::reader::timestamp;
-use chronik_core::tasks::Backoff;
 use chronik_share::SharePartition;
-use chronik_types::{ErrorCode, Offset, Timestamp};
+use chronik_types::{Backoff, ErrorCode, Offset, Timestamp};
 
 use crate::queues::driver::ShareDriver;
 use crate::queues::{Queues, ShareSettings, dead_letters, group_config};

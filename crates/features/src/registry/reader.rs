@@ -7,10 +7,9 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use bytes::Bytes;
-use chronik_core::tasks::Backoff;
 use chronik_protocol::batch::{self, BatchError};
 use chronik_registry::SchemaImage;
-use chronik_types::{ErrorCode, Offset, TopicId};
+use chronik_types::{Backoff, ErrorCode, Offset, TopicId};
 
 use super::messages::{LogPrefix, OTHER_RECORDS, SchemaBatches, Source};
 use crate::registry::Registry;

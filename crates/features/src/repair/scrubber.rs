@@ -9,9 +9,9 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use chronik_config_keys::broker_key;
-use chronik_core::tasks::{Backoff, Retry};
+use chronik_core::tasks::Retry;
 use chronik_log::{Log, ReadError};
-use chronik_types::{Offset, TopicPartition};
+use chronik_types::{Backoff, Offset, TopicPartition};
 
 use crate::repair::progress_file::{Pass, Place};
 use crate::repair::{Repairs, journal, metadata};

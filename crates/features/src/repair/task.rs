@@ -7,9 +7,8 @@ use std::time::Duration;
 
 use chronik_core::event::{Event, Severity};
 use chronik_core::replication::Replication;
-use chronik_core::tasks::Backoff;
 use chronik_log::{Damage, DiskError, Log, ReadError, RepairScope, UnprovenTransaction};
-use chronik_types::{ErrorCode, Offset, TopicPartition};
+use chronik_types::{Backoff, ErrorCode, Offset, TopicPartition};
 
 use crate::repair::copy::SegmentCopy;
 use crate::repair::{DamagedSegment, Obstacle, Repairs, SuspectLog, describe_offsets, handover};

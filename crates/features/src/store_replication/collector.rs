@@ -7,9 +7,8 @@
 
 use std::collections::BTreeSet;
 
-use chronik_core::tasks::Backoff;
 use chronik_tier::names;
-use chronik_types::Uuid;
+use chronik_types::{Backoff, Uuid};
 use futures_util::future::join_all;
 
 use super::StoreReplication;

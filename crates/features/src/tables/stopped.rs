@@ -6,10 +6,10 @@ use std::time::Duration;
 
 use chronik_config_keys::{ConfigMap, TopicConfig};
 use chronik_controller::has_running_table;
-use chronik_core::tasks::Backoff;
 use chronik_metadata::MetadataImage;
 use chronik_metadata::record::TablePointer;
 use chronik_table::Changes;
+use chronik_types::Backoff;
 
 use super::Tables;
 use super::commit::{Draft, NO_HISTORY_MS};

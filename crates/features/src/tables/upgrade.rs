@@ -3,10 +3,10 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use chronik_core::tasks::Backoff;
 use chronik_metadata::MetadataImage;
 use chronik_metadata::record::TablePointer;
 use chronik_table::{Changes, names};
+use chronik_types::Backoff;
 
 use super::Tables;
 use super::commit::{Draft, WHOLE_HISTORY_MS, cluster_format};

@@ -6,13 +6,12 @@ use std::time::Duration;
 use bytes::Bytes;
 use chronik_config_keys::{ConfigMap, TopicConfig};
 use chronik_controller::{ApiError, TierChange};
-use chronik_core::tasks::Backoff;
 use chronik_metadata::MetadataImage;
 use chronik_metadata::record::TierCatalog;
 use chronik_table::names::FileName;
 use chronik_tier::catalog::{Catalog, foreign, is_own, next_number};
 use chronik_tier::{Cause, CauseKind, names};
-use chronik_types::{Monotonic, Uuid};
+use chronik_types::{Backoff, Monotonic, Uuid};
 
 use crate::store::{GRACE, Operation};
 use crate::tier::{Tier, store_error};

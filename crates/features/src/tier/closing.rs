@@ -12,14 +12,13 @@ use chronik_controller::{ApiError, TierChange};
 use chronik_coordinator::group::TopicReaders;
 use chronik_coordinator_runtime::share_groups;
 use chronik_core::controller::client::{ITEMS_PER_REQUEST, split_by_weight};
-use chronik_core::tasks::Backoff;
 use chronik_log::{Log, LogRead, ReadLimit};
 use chronik_metadata::record::{ClosedLog, SavedPosition, SavedState};
 use chronik_metadata::{DeletedTopic, MetadataImage};
 use chronik_protocol::batch::BatchHeader;
 use chronik_tier::undo;
 use chronik_types::internal_topics::CONSUMER_OFFSETS;
-use chronik_types::{Monotonic, Offset, PartitionId, TopicId, TopicPartition};
+use chronik_types::{Backoff, Monotonic, Offset, PartitionId, TopicId, TopicPartition};
 use futures_util::future::join_all;
 
 use super::Tier;

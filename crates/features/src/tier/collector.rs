@@ -10,13 +10,12 @@ use std::time::Duration;
 
 use chronik_controller::{TierChange, check_undo_level};
 use chronik_core::feature::Collection;
-use chronik_core::tasks::Backoff;
 use chronik_metadata::MetadataImage;
 use chronik_metadata::record::TierCatalog;
 use chronik_tier::catalog::{due_base, is_own};
 use chronik_tier::garbage::{Reachable, Sharing, Sweep};
 use chronik_tier::{Cause, CauseKind, names};
-use chronik_types::{TopicPartition, Uuid};
+use chronik_types::{Backoff, TopicPartition, Uuid};
 
 use super::{abandoned, catalogs, takeover, verify};
 use crate::mutations;

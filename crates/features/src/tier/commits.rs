@@ -5,8 +5,7 @@ use std::sync::Arc;
 use chronik_controller::{PointerChange, PointerUpdate, TierChange};
 use chronik_core::controller::client::ITEMS_PER_REQUEST;
 use chronik_core::partition::Partition;
-use chronik_core::tasks::Backoff;
-use chronik_types::{ErrorCode, Offset};
+use chronik_types::{Backoff, ErrorCode, Offset};
 use parking_lot::Mutex;
 use tokio::sync::{Notify, oneshot};
 

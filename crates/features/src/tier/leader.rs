@@ -11,12 +11,11 @@ use chronik_controller::PointerChange;
 use chronik_core::error::RequestError;
 use chronik_core::partition::Partition;
 use chronik_core::partition::topic_settings::TopicSettings;
-use chronik_core::tasks::Backoff;
 use chronik_core::tasks::led_partitions::{LedPartitions, PartitionTask};
 use chronik_metadata::MetadataImage;
 use chronik_metadata::record::{RestoreState, TierKind, TierPointer, TierState};
 use chronik_tier::{Cause, SeenEnds};
-use chronik_types::{Monotonic, Offset, TopicPartition};
+use chronik_types::{Backoff, Monotonic, Offset, TopicPartition};
 use parking_lot::Mutex;
 use tokio::sync::OwnedSemaphorePermit;
 

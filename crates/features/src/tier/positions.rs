@@ -10,12 +10,11 @@ use chronik_controller::{ApiError, TierChange};
 use chronik_coordinator::group::RestorePositions;
 use chronik_coordinator::partition_of;
 use chronik_coordinator_runtime::share_groups;
-use chronik_core::tasks::Backoff;
 use chronik_metadata::record::{SavedPosition, TopicDefinition, TopicRestore};
 use chronik_metadata::{DeletedTopic, MetadataImage};
 use chronik_tier::undo::{self, Layout, PartitionCounts};
 use chronik_types::internal_topics::CONSUMER_OFFSETS;
-use chronik_types::{ErrorCode, Offset, PartitionId, TopicId, TopicPartition};
+use chronik_types::{Backoff, ErrorCode, Offset, PartitionId, TopicId, TopicPartition};
 use futures_util::future::join_all;
 
 use super::Tier;

@@ -16,12 +16,11 @@ use std::time::Duration;
 use chronik_controller::{
     RECORD_VERSION, RELEASE_14_LEVEL, ReportIncompleteLeader, Request, Response,
 };
-use chronik_types::{BrokerEpoch, BrokerId, Offset};
+use chronik_types::{Backoff, BrokerEpoch, BrokerId, Offset};
 
 use crate::Core;
 use crate::event::{Event, Severity};
 use crate::partition::Partition;
-use crate::tasks::Backoff;
 
 const CONTROLLER_TIMEOUT: Duration = Duration::from_secs(5);
 const BACKOFF: Backoff = Backoff::new(Duration::from_millis(200), Duration::from_secs(5));

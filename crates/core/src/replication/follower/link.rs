@@ -26,7 +26,7 @@ use chronik_replication::{
     AckBatch, DecodeError, PartitionPause, PartitionUnsubscribe, StreamKind, SubscriptionIds,
     ToLeader,
 };
-use chronik_types::{BrokerEpoch, Monotonic, Offset, TopicPartition};
+use chronik_types::{Backoff, BrokerEpoch, Monotonic, Offset, TopicPartition};
 
 use self::heavy_pauses::HeavyPauses;
 use self::streams::Streams;
@@ -35,7 +35,6 @@ use crate::replication::follower::catch_up_step::CatchUpStep;
 use crate::replication::follower::follower_partition::FollowerPartition;
 use crate::replication::follower::leader_stream::Received;
 use crate::replication::follower::link_inbox::{LinkInbox, take_front};
-use crate::tasks::Backoff;
 
 /// The maximum number of partitions in one step of changes or subscriptions. Records and acknowledgements wait
 /// for such a step.

@@ -6,11 +6,10 @@ use std::time::Duration;
 
 use chronik_config_keys::{TableConfig, TablePartitioning};
 use chronik_controller::TableChange;
-use chronik_core::tasks::Backoff;
 use chronik_metadata::record::{TableCommit, TablePointer};
 use chronik_metadata::{MetadataImage, Topic};
 use chronik_table::survey::Findings;
-use chronik_types::{Monotonic, PartitionId, TopicId, Uuid};
+use chronik_types::{Backoff, Monotonic, PartitionId, TopicId, Uuid};
 
 use super::add_rows::{AwaitedSchemas, RoundOutcome};
 use super::upkeep::Upkeep;

@@ -9,12 +9,12 @@ const PAUSE_MAX: Duration = Duration::from_secs(3);
 
 /// A pause that grows while the store throttles requests, and shrinks while they succeed.
 #[derive(Debug, Default)]
-pub struct Backoff {
+pub struct SharedPause {
     pause: Duration,
     until: Monotonic,
 }
 
-impl Backoff {
+impl SharedPause {
     /// The number of attempts of one request.
     pub const ATTEMPTS: u32 = 3;
 
