@@ -15,7 +15,7 @@ use axum::{
     extract::{Request, State},
     http::{
         HeaderValue, Method, StatusCode,
-        header::{WWW_AUTHENTICATE, X_CONTENT_TYPE_OPTIONS},
+        header::{ORIGIN, WWW_AUTHENTICATE, X_CONTENT_TYPE_OPTIONS},
     },
     middleware::{Next, from_fn_with_state},
     response::{IntoResponse, Response},
@@ -64,7 +64,7 @@ struct Gate {
     logins: Option<HttpLogins>,
     /// With the hosts of `origins`, because a balancer can serve a listed page under its own name.
     hosts: AllowedHosts,
-    origins: Vec<String>,
+    origins: cors::Origins,
 }
 
 struct OwnCluster {
@@ -114,16 +114,17 @@ impl<'c> Prepared<'c> {
             Proxy::new(env.clone(), Arc::new(cluster), &options, &mut node.registry().lock());
 
         let threads = config.concurrency.handshakes;
-        let of_pages = settings.origins.iter().filter_map(|origin| cors::host_of(origin));
+        let origins = cors::Origins::new(&settings.origins);
+        let consent = origins.layer();
         let gate = Gate {
             logins: settings
                 .requires_login
                 .then(|| node.http_logins(&settings.sasl_listeners, threads)),
-            hosts: config.allowed_hosts.clone().with(of_pages),
-            origins: settings.origins.clone(),
+            hosts: config.allowed_hosts.clone().with(origins.hosts()),
+            origins,
         };
 
-        let routes = proxy.router().layer(from_fn_with_state(Arc::new(gate), admit));
+        let routes = proxy.router().layer(from_fn_with_state(Arc::new(gate), admit)).layer(consent);
         let service = Service { routes, connections_max, has_streams: true, probes: &[] };
         let work = Arc::clone(&proxy).run(node.accept_proxy_callers());
         let serving = listener.start_beside("http-proxy", service, Box::pin(work));
@@ -146,14 +147,9 @@ async fn admit(
     request: Request,
     next: Next,
 ) -> Response {
-    let permission = cors::Permission::of(&gate.origins, request.headers());
-    let mut response = match (&permission, request.method()) {
-        // A browser sends this question without a login.
-        (Some(_), &Method::OPTIONS) => cors::preflight(),
-        _ => match gate.identify(&peer, address, request, permission.is_some()).await {
-            Ok(request) => next.run(request).await,
-            Err(error) => error.into_response(),
-        },
+    let mut response = match gate.identify(&peer, address, request).await {
+        Ok(request) => next.run(request).await,
+        Err(error) => error.into_response(),
     };
 
     let is_unauthenticated = response.status() == StatusCode::UNAUTHORIZED;
@@ -166,7 +162,6 @@ async fn admit(
             HeaderValue::from_static(r#"Basic realm="records", charset="UTF-8""#),
         );
     }
-    cors::add_headers(permission, headers);
     response
 }
 
@@ -177,12 +172,13 @@ impl Gate {
         peer: &Arc<Peer>,
         address: IpAddr,
         request: Request,
-        has_listed_origin: bool,
     ) -> Result<Request, ApiError> {
         let (mut head, body) = request.into_parts();
         // Browsers send the password of a login to no other name.
         let hosts = self.logins.is_none().then_some(&self.hosts);
-        let checked_method = if has_listed_origin { &Method::GET } else { &head.method };
+        let is_admitted =
+            head.headers.get(ORIGIN).is_some_and(|origin| self.origins.admits(origin));
+        let checked_method = if is_admitted { &Method::GET } else { &head.method };
         if let Some(reason) = access::foreign_page(hosts, checked_method, &head.headers) {
             return Err(ApiError::new(
                 code::DENIED,

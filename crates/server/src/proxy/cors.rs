@@ -1,54 +1,50 @@
 //! The consent to web pages of other origins, by `http.proxy.cors.origins`.
 
-use axum::{
-    http::{HeaderMap, HeaderValue, StatusCode, Uri, header},
-    response::{IntoResponse, Response},
-};
+use std::{sync::Arc, time::Duration};
 
-/// What the page of a request may do.
-pub(super) enum Permission {
-    /// Its origin is listed, so the browser may also send a login that it has stored.
-    Listed(HeaderValue),
-    /// All origins are admitted. A page must send a login itself.
-    Any,
-}
+use axum::http::{HeaderName, HeaderValue, Method, Uri, header};
+use tower_http::cors::{AllowCredentials, AllowOrigin, CorsLayer};
 
-impl Permission {
-    /// `None` if the request has no origin, or one that is not admitted.
-    pub fn of(origins: &[String], headers: &HeaderMap) -> Option<Self> {
-        let origin = headers.get(header::ORIGIN)?;
-        if origins.iter().any(|listed| listed.as_bytes().eq_ignore_ascii_case(origin.as_bytes())) {
-            return Some(Self::Listed(origin.clone()));
-        }
-        origins.iter().any(|listed| listed == "*").then_some(Self::Any)
+/// The time for which a browser remembers the consent.
+const MAX_AGE: Duration = Duration::from_secs(600);
+
+/// The entries of the key.
+#[derive(Clone)]
+pub(super) struct Origins(Arc<[String]>);
+
+impl Origins {
+    pub fn new(entries: &[String]) -> Self {
+        Self(entries.into())
     }
-}
 
-/// `None` for `*`.
-pub(super) fn host_of(origin: &str) -> Option<String> {
-    Some(origin.parse::<Uri>().ok()?.host()?.to_owned())
-}
+    fn lists(&self, origin: &HeaderValue) -> bool {
+        self.0.iter().any(|listed| listed.as_bytes().eq_ignore_ascii_case(origin.as_bytes()))
+    }
 
-pub(super) fn preflight() -> Response {
-    let headers = [
-        (header::ACCESS_CONTROL_ALLOW_METHODS, "GET, POST, DELETE"),
-        (header::ACCESS_CONTROL_ALLOW_HEADERS, "Authorization, Content-Type, Last-Event-ID"),
-        (header::ACCESS_CONTROL_MAX_AGE, "600"),
-    ];
-    (StatusCode::NO_CONTENT, headers).into_response()
-}
+    pub fn admits(&self, origin: &HeaderValue) -> bool {
+        self.lists(origin) || self.0.iter().any(|listed| listed == "*")
+    }
 
-pub(super) fn add_headers(permission: Option<Permission>, headers: &mut HeaderMap) {
-    headers.insert(header::VARY, HeaderValue::from_static("Origin"));
-    let origin = match permission {
-        None => return,
-        Some(Permission::Any) => HeaderValue::from_static("*"),
-        Some(Permission::Listed(origin)) => {
-            headers
-                .insert(header::ACCESS_CONTROL_ALLOW_CREDENTIALS, HeaderValue::from_static("true"));
-            origin
-        }
-    };
-    headers.insert(header::ACCESS_CONTROL_ALLOW_ORIGIN, origin);
-    headers.insert(header::ACCESS_CONTROL_EXPOSE_HEADERS, HeaderValue::from_static("Retry-After"));
+    pub fn hosts(&self) -> impl Iterator<Item = String> {
+        self.0.iter().filter_map(|origin| Some(origin.parse::<Uri>().ok()?.host()?.to_owned()))
+    }
+
+    /// Answers the questions of browsers, which have no login, and adds the consent to responses.
+    pub fn layer(&self) -> CorsLayer {
+        let origins = self.clone();
+        let admitted = AllowOrigin::predicate(move |origin, _| origins.admits(origin));
+
+        // With `*`, a page must send a login itself. It cannot use one that the browser has stored.
+        let origins = self.clone();
+        let with_stored_login = AllowCredentials::predicate(move |origin, _| origins.lists(origin));
+
+        let last_event = HeaderName::from_static("last-event-id");
+        CorsLayer::new()
+            .allow_origin(admitted)
+            .allow_credentials(with_stored_login)
+            .allow_methods([Method::GET, Method::POST, Method::DELETE])
+            .allow_headers([header::AUTHORIZATION, header::CONTENT_TYPE, last_event])
+            .expose_headers([header::RETRY_AFTER])
+            .max_age(MAX_AGE)
+    }
 }

@@ -113,9 +113,21 @@ fn only_the_pages_of_listed_origins_can_write() {
     assert!(!other.send("GET /topics", "").head.contains("access-control-allow"));
 
     let preflight = shop.send("OPTIONS /topics/t", "");
-    assert!(preflight.status == 204 && preflight.head.contains(CONSENT), "{}", preflight.head);
+    assert!(preflight.status == 200 && preflight.head.contains(CONSENT), "{}", preflight.head);
     assert!(shop.send("POST /topics/t", RECORD).head.contains(CONSENT));
     assert_eq!(shell.run("chronik consume t --all"), "1\n");
+}
+
+#[test]
+fn only_a_listed_page_can_use_a_login_that_the_browser_has_stored() {
+    let (_shell, http) = start("all-origins", &["http.proxy.cors.origins=https://shop.example,*"]);
+    let head = |origin: &str| http.with(&format!("Origin: {origin}")).send("GET /topics", "").head;
+    const STORED_LOGIN: &str = "access-control-allow-credentials: true";
+
+    assert!(head("https://shop.example").contains(STORED_LOGIN));
+    let other = head("https://other.example");
+    assert!(other.contains("access-control-allow-origin: https://other.example"), "{other}");
+    assert!(!other.contains(STORED_LOGIN), "{other}");
 }
 
 #[test]
