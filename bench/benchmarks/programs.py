@@ -20,7 +20,7 @@ os.environ["CHRONIK_BIN"] = str(SERVER)
 def build(with_bench: bool = True) -> None:
     if SERVER != BUILT:
         return
-    targets = ["--bin", "chronik", "-p", "chronik-server", "-p", "chronik-shared-features"]
+    targets = ["--bin", "chronik", "-p", "chronik-server"]
     if with_bench:
         targets += ["--bin", "chronik-bench", "-p", "chronik-bench"]
     subprocess.run(["cargo", "build", "--quiet", "--release", *targets], cwd=REPOSITORY, check=True)

@@ -1,4 +1,5 @@
-//! Build checks: the tests compile no crate of the program a second time, and each example in a comment runs.
+//! Build checks: the tests compile no crate a second time, the program has none of their features, and each example in
+//! a comment runs.
 
 use std::collections::BTreeSet;
 use std::path::Path;
@@ -8,12 +9,14 @@ use crate::sources::rust_files;
 
 pub fn faults(root: &Path) -> Vec<String> {
     let mut faults = crates_compiled_twice(root).unwrap_or_else(|error| vec![error]);
+    faults.extend(features_of_tests(root).unwrap_or_else(|error| vec![error]));
     faults.extend(untested_examples(root));
     faults
 }
 
 fn crates_compiled_twice(root: &Path) -> Result<Vec<String>, String> {
-    let of_program = crates_with_features(root, &["--edges", "no-dev"])?;
+    let shared = ["--package", "chronik-shared-features", "--edges", "no-dev"];
+    let of_program = crates_with_features(root, &shared)?;
     let of_tests = crates_with_features(root, &["--workspace"])?;
     let fault = |line| {
         format!(
@@ -21,6 +24,15 @@ fn crates_compiled_twice(root: &Path) -> Result<Vec<String>, String> {
         )
     };
     Ok(of_program.difference(&of_tests).map(fault).collect())
+}
+
+/// With `test-util`, each timer of tokio asks whether a test has paused the clock.
+fn features_of_tests(root: &Path) -> Result<Vec<String>, String> {
+    let of_program = crates_with_features(root, &["--edges", "no-dev"])?;
+    let for_tests = of_program.iter().filter(|line| line.contains("test-util"));
+    Ok(for_tests
+        .map(|line| format!("{line}: `cargo build` includes a feature for tests"))
+        .collect())
 }
 
 /// A line for each crate that Cargo compiles for this selection.
