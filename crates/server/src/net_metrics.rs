@@ -72,14 +72,13 @@ impl Collector for NetMetrics {
 impl NetMetrics {
     fn encode_refused(&self, encoder: &mut DescriptorEncoder<'_>) -> fmt::Result {
         let refused = [
-            ("max.connections", &self.metrics.delayed),
             ("max.connections.per.ip", &self.metrics.refused_per_ip),
             ("connection_creation_rate", &self.metrics.refused_by_rate),
         ];
         let counter = ConstCounter::new(0u64);
         let mut family = encoder.encode_descriptor(
             "connections_refused",
-            "Connections rejected because of a limit, by limit; max.connections is an alias of chronik_connections_delayed_total",
+            "Connections rejected because of a limit, by limit",
             None,
             counter.metric_type(),
         )?;

@@ -140,8 +140,6 @@ pub(crate) fn json(status: &Status) -> Value {
             "offline": status.offline(),
             "under_replicated": status.under_replicated(),
             "unhealthy": unhealthy,
-            // An alias, which scripts use.
-            "wanting": unhealthy,
         },
         "unchecked": status.unchecked,
     })
@@ -246,7 +244,6 @@ t-1        1       1,2       1
         assert_eq!(shown["nodes"][1]["lag_ms"], 1500);
         assert_eq!(shown["nodes"][0]["roles"], json!(["broker", "controller"]));
         assert_eq!(shown["partitions"]["unhealthy"].as_array().unwrap().len(), 25);
-        assert_eq!(shown["partitions"]["wanting"], shown["partitions"]["unhealthy"]);
         assert_eq!(shown["partitions"]["offline"], 1);
     }
 }

@@ -82,12 +82,6 @@ impl Collector for StorageMetrics {
             buckets.last_mut().into_iter().for_each(|(bound, _)| *bound = f64::INFINITY);
             let seconds = times.micros as f64 / 1e6;
             histogram.encode_histogram::<NoLabelSet>(seconds, times.count(), &buckets, None)?;
-            // An alias of the sum. As a counter, its family would have the name of the histogram.
-            let alias = format!("{name}_seconds_total");
-            let help = format!("Alias of chronik_{name}_seconds_sum");
-            encoder
-                .encode_descriptor(&alias, &help, None, MetricType::Unknown)?
-                .encode_gauge(&seconds)?;
         }
         let bytes = |count: usize| u64::try_from(count).unwrap_or(u64::MAX);
         let gauges = [

@@ -57,7 +57,6 @@ fn as_text(page: &str) -> String {
             help = sentence;
         } else if let Some((name, kind)) = name_and_rest("# TYPE ") {
             let suffix = if kind == "counter" { "_total" } else { "" };
-            let kind = if kind == "unknown" { "untyped" } else { kind };
             text += &format!("# HELP {name}{suffix} {help}\n# TYPE {name}{suffix} {kind}\n");
         } else {
             text += line;
@@ -86,9 +85,9 @@ mod tests {
 
     #[test]
     fn text_has_the_same_samples_with_its_own_types() {
-        let page = "# HELP a A.\n# TYPE a counter\na_total 1\n# HELP b B.\n# TYPE b unknown\nb 2\n";
+        let page = "# HELP a A.\n# TYPE a counter\na_total 1\n# HELP b B.\n# TYPE b gauge\nb 2\n";
         let text = "# HELP a_total A.\n# TYPE a_total counter\na_total 1\n\
-                    # HELP b B.\n# TYPE b untyped\nb 2\n";
+                    # HELP b B.\n# TYPE b gauge\nb 2\n";
         assert_eq!(Text.convert(page.to_owned()), text);
     }
 }

@@ -89,7 +89,7 @@ The format is OpenMetrics if the header `Accept` asks for it, and otherwise Prom
 `packaging/grafana/chronik.json` is a dashboard, and `packaging/prometheus/alerts.yml` contains alert rules.
 
 A histogram consists of the series `_bucket`, with the further label `le`, `_sum` and `_count`. A series with a label whose values
-are not listed here appears with its first value. The aliases of type `unknown` only increase, like counters.
+are not listed here appears with its first value.
 
 | series | type | labels | meaning |
 |---|---|---|---|
