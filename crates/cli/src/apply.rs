@@ -1,4 +1,4 @@
-//! `chronik apply` and `chronik topic apply`: show the differences between a file and a cluster, ask, and apply them.
+//! `chronik apply`: shows the differences between a file and a cluster, asks, and applies them.
 
 use std::path::PathBuf;
 
@@ -7,15 +7,7 @@ use chronik_apply::{Kind, Line, Mode, Plan, Services, Setup};
 use chronik_client::Client;
 use clap::Args;
 
-use crate::{
-    connect,
-    context::Context,
-    exit::Exit,
-    failure::{Failure, Result},
-    output::warn,
-    style,
-    units::plural,
-};
+use crate::{connect, context::Context, failure::Result, output::warn, style, units::plural};
 
 pub(crate) const HELP: &str = "\
 Example of a file:
@@ -30,18 +22,7 @@ Example of a file:
 
 What the file does not name stays unchanged, unless `--prune` is set and the file has its section.";
 
-pub(crate) const TOPIC_HELP: &str = "\
-Example of a file:
-  topics:
-  - name: orders
-    partitions: 6
-    replicas: 3
-    config:
-      retention.ms: 7d
-
-Topics and settings that the file does not name stay unchanged, unless `--prune` is set.";
-
-/// Arguments of `apply` and `topic apply`.
+/// Arguments of `apply`.
 #[derive(Args, Debug)]
 pub struct ApplyArgs {
     /// YAML or JSON file
@@ -57,36 +38,8 @@ pub struct ApplyArgs {
     yes: bool,
 }
 
-/// The changes that need a confirmation.
-#[derive(Clone, Copy)]
-enum Confirmed {
-    Deletions,
-    DeletionsAndResets,
-}
-
-/// `topic apply`.
-pub(crate) async fn run_for_topics(context: &Context, args: &ApplyArgs) -> Result<()> {
-    let setup = Setup::read(&context.env, &args.file)?;
-    if !setup.has_only_topics() {
-        let message = format!("{} has more than topics", args.file.display());
-        return Err(Failure::new(Exit::Configuration, message).help("Use `chronik apply`."));
-    }
-
-    // Scripts rely on it that this command resets settings without a confirmation.
-    run_with(context, args, &setup, Confirmed::Deletions).await
-}
-
 pub(crate) async fn run(context: &Context, args: &ApplyArgs) -> Result<()> {
-    let setup = Setup::read(&context.env, &args.file)?;
-    run_with(context, args, &setup, Confirmed::DeletionsAndResets).await
-}
-
-async fn run_with(
-    context: &Context,
-    args: &ApplyArgs,
-    setup: &Setup,
-    confirmed: Confirmed,
-) -> Result<()> {
+    let setup = &Setup::read(&context.env, &args.file)?;
     let client = context.client().await?;
     let registry = setup.needs_registry().then(|| context.registry()).transpose()?;
     let connect =
@@ -110,7 +63,7 @@ async fn run_with(
     let has_changes = plan.has_changes();
     if plan.writes() {
         setup.check_before_resets(context, services, &plan).await?;
-        confirm(context, args, setup, &plan, &risks, confirmed)?;
+        confirm(context, args, setup, &plan, &risks)?;
     }
 
     setup.execute(context, &client, plan).await?;
@@ -126,13 +79,9 @@ fn confirm(
     setup: &Setup,
     plan: &Plan,
     risks: &[String],
-    confirmed: Confirmed,
 ) -> Result<()> {
     let deletions = plan.deletions();
-    let resets = match confirmed {
-        Confirmed::Deletions => 0,
-        Confirmed::DeletionsAndResets => plan.resets(),
-    };
+    let resets = plan.resets();
 
     match deletions + resets {
         0 => context.confirm_risks("Apply these changes.", risks, args.yes),

@@ -18,7 +18,7 @@ pub(crate) use chronik_admin::topics::{
 };
 pub(crate) use select::{existing, find_one, require};
 
-use crate::{apply, context::Context, failure::Result};
+use crate::{context::Context, failure::Result};
 
 /// A command for topics.
 #[derive(Debug, Subcommand)]
@@ -32,9 +32,6 @@ pub enum TopicCommand {
     Describe(describe::DescribeArgs),
     /// Add partitions, or change the number of replicas or settings
     Alter(alter::AlterArgs),
-    /// Create and change topics so that they match a file
-    #[command(after_help = apply::TOPIC_HELP)]
-    Apply(apply::ApplyArgs),
     /// Delete topics with all their records
     #[command(visible_alias = "rm")]
     Delete(delete::DeleteArgs),
@@ -52,7 +49,6 @@ pub(crate) async fn run(context: &Context, command: &TopicCommand) -> Result<()>
         TopicCommand::Create(args) => create::run(context, args).await,
         TopicCommand::Describe(args) => describe::run(context, args).await,
         TopicCommand::Alter(args) => alter::run(context, args).await,
-        TopicCommand::Apply(args) => apply::run_for_topics(context, args).await,
         TopicCommand::Delete(args) => delete::run(context, args).await,
         TopicCommand::Restore(args) => restore::run(context, args).await,
         TopicCommand::Copy(args) => copy::run(context, args).await,

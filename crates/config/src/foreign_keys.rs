@@ -112,7 +112,7 @@ const VARIABLES: &Table = &[
         "a node always uses a metadata quorum, and formats its data directory itself",
     ),
     ("rest.*", "they configure Confluent's REST Proxy"),
-    ("create.topics", "only the scripts of another image read it; use `chronik topic apply`"),
+    ("create.topics", "only the scripts of another image read it; use `chronik apply`"),
 ];
 
 /// The reason why this setting is an error.

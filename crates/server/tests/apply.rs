@@ -59,7 +59,6 @@ fn a_file_is_applied_once_and_deletes_only_with_prune() {
     run("chronik apply setup.yaml --dry-run", 0, planned);
     run("chronik apply setup.yaml", 0, planned);
     run("chronik apply setup.yaml", 0, "No differences.\n1 password cannot be compared");
-    run("chronik topic apply setup.yaml", 3, "Use `chronik apply`");
     for (file, code, text) in [
         (
             "{topics: [{name: new}], users: [{name: bob, password_env: MISSING}]}",

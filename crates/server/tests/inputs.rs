@@ -136,11 +136,11 @@ fn files_can_be_pipes_and_come_from_windows() {
     let topics =
         windows(r"topics:\r\n- name: t\r\n  config: {retention.ms: 7d, segment.bytes: 10MiB}");
     shell.expect(
-        &format!("chronik topic apply {topics}"),
+        &format!("chronik apply {topics}"),
         0,
         "retention.ms=604800000 segment.bytes=10485760",
     );
-    shell.expect(&format!("chronik topic apply - < {topics}"), 0, "No differences.");
+    shell.expect(&format!("chronik apply - < {topics}"), 0, "No differences.");
     shell.expect("chronik config set topic/t retention.ms=1h30m", 0, "604800000 -> 5400000");
     shell.run(&format!("chronik produce t -K : --file {}", windows("a:é")));
     shell.run(r"printf '\xef\xbb\xbfb:2\r\n' > f && chronik produce t -K : < f && chronik produce t -K : --raw --file f");
@@ -205,7 +205,7 @@ fn closed_outputs_neither_abort_nor_interrupt_a_command() {
     // Descriptor 3 is a pipe whose reader has ended.
     let closed = |command: &str| format!("exec 3> >(true); wait $!; {command} >&3 2>&3");
     shell.run(&closed("chronik -v produce t x"));
-    shell.run(&closed("echo 'topics: [{name: applied}]' | chronik topic apply -"));
+    shell.run(&closed("echo 'topics: [{name: applied}]' | chronik apply -"));
     shell.run(&closed("chronik group list --watch 1s"));
     shell.expect(&closed("chronik topic create t other"), 9, "");
     assert_eq!(shell.run("chronik consume t applied --all"), "x\n");

@@ -107,7 +107,7 @@ const HEALTHY: &[Sample] = &[
     ("schema show orders-value", "Line"),
     ("schema versions orders-value", "deleted"),
     ("table connect duckdb", "settings"),
-    ("topic apply topics.yaml --dry-run", ""),
+    ("apply topics.yaml --dry-run", ""),
     ("topic copy orders orders --to 1", "first_offset"),
     ("topic create payments --dry-run", ""),
     ("topic delete orders --dry-run", "message"),

@@ -53,6 +53,8 @@ const OTHER_TEXTS: &[&str] = &[
     "chronik topic alter-config T",
     "chronik cluster quotas alter",
     "chronik cluster partitions move",
+    // A removed command, which the changelog names.
+    "chronik topic apply",
 ];
 
 fn files(path: &Path) -> Vec<PathBuf> {
