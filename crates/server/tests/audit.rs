@@ -136,19 +136,10 @@ fn changes_of_rights_are_recorded_without_passwords_and_dry_runs() {
         node.run(command);
     }
 
-    // These actions have the text of 0.11.0.
-    for (action, detail) in [
-        ("delete acl AclFilter {", "delete acl Allow User:ben Read Topic:orders (Literal) from *"),
-        ("alter user ben\"", "alter user ben (delete password)"),
-    ] {
-        let log = node.retry_until(READ_AUDIT_LOG, &[format!(r#""done","detail":"{detail}""#)]);
-        let line = log.lines().find(|line| line.contains(detail)).unwrap();
-        assert!(line.contains(&format!(r#""action":"{action}"#)), "{line}");
-        node.retry_until("events", &[format!("User:ann requested to {detail}.")]);
-    }
-
     let logs = node.wait_for_changes(&[
         "alter user ben",
+        "alter user ben (delete password)",
+        "delete acl Allow User:ben Read Topic:orders (Literal) from *",
         "alter quota user/ben request_percentage",
         "add acl Allow User:ben Read Topic:orders (Literal) from *",
         "create role payments",

@@ -452,7 +452,7 @@ async fn the_start_of_the_audit_writer_ends_no_period() {
 }
 
 #[tokio::test]
-async fn released_audit_actions_keep_their_text() {
+async fn an_audit_action_names_its_objects_also_if_the_request_does_not() {
     let cluster = cluster(&[]).await;
     let election =
         ElectLeadersRequest { topic_partitions: None, timeout_ms: 30_000, ..Default::default() };
@@ -465,7 +465,7 @@ async fn released_audit_actions_keep_their_text() {
 
     let mut actions = cluster.broker(1).audit_log.actions(Kind::Change);
     actions.sort();
-    assert_eq!(actions, [format!("delete topic {topic_id}"), "elect leaders".to_owned()]);
+    assert_eq!(actions, ["delete topic open", "elect leaders of all topics"]);
     cluster.stop().await;
 }
 

@@ -1,7 +1,5 @@
 //! Requests in the audit log and the event log. Those that pass the controller are described here, and the others by
 //! their handlers. `crates/server/tests/audit/requests.txt` classifies all APIs and routes.
-//!
-//! **Invariant:** the text of a released action stays. [`Change::with_action`] puts a longer one beside it.
 
 use std::net::IpAddr;
 
@@ -87,8 +85,7 @@ impl RequestContext {
         let change = match response {
             // The filters of the request do not show which rights have ended.
             Ok(Response::DeleteAcls(deleted)) if outcome == Outcome::Done => {
-                let action = change.descriptions().into_iter().next().unwrap_or_default();
-                Change::new("delete acl", deleted.iter().flatten().map(entry)).with_action(&action)
+                Change::new("delete acl", deleted.iter().flatten().map(entry))
             }
             Ok(response) if outcome == Outcome::Partial => match accepted(&change, response) {
                 Some(objects) => change.limited_to(objects),
@@ -126,54 +123,41 @@ pub(crate) fn describe(request: &Request, image: &MetadataImage) -> Option<Chang
         }
         Request::DeleteTopics(change) => describe_deletion(&change.topics, image).without_event(),
         Request::AlterConfigs(change) => {
-            let names = change.resources.iter().map(|(resource, _)| &resource.name);
             let resources = change.resources.iter().map(|(resource, _)| typed_name(resource));
-            let action = format!("alter config {}", list(names));
-            Change::new("replace config of", resources).with_action(&action).without_event()
+            let replaced = resources.map(|name| format!("{name} (all keys)"));
+            Change::new("alter config of", replaced).without_event()
         }
         Request::IncrementalAlterConfigs(change) => {
-            let with_keys = |name: fn(&ResourceName) -> String| {
-                change.resources.iter().map(move |(resource, changes)| {
-                    format!(
-                        "{} {}",
-                        name(resource),
-                        list(changes.iter().map(|change| &change.name))
-                    )
-                })
-            };
-            let action =
-                format!("alter config {}", list(with_keys(|resource| resource.name.clone())));
-            Change::new("alter config of", with_keys(typed_name))
-                .with_action(&action)
-                .without_event()
+            let with_keys = change.resources.iter().map(|(resource, changes)| {
+                let keys = list(changes.iter().map(|change| &change.name));
+                format!("{} {keys}", typed_name(resource))
+            });
+            Change::new("alter config of", with_keys).without_event()
         }
         Request::UnregisterBroker(broker) => {
             Change::new("unregister broker", [broker]).without_event()
         }
         Request::ElectLeaders(change) => {
-            let (verb, action) = match change.election {
-                ElectionType::Preferred => ("elect leaders of", "elect leaders"),
-                ElectionType::Unclean | ElectionType::Recovery => {
-                    ("elect leaders uncleanly of", "elect leaders")
-                }
-                ElectionType::AcceptLoss => ("accept the loss of records in", "accept loss"),
+            let verb = match change.election {
+                ElectionType::Preferred => "elect leaders of",
+                ElectionType::Unclean | ElectionType::Recovery => "elect leaders uncleanly of",
+                ElectionType::AcceptLoss => "accept the loss of records in",
             };
-            let election = match &change.partitions {
+            match &change.partitions {
                 Some(topics) => Change::new(verb, topics.iter().map(|(name, _)| name)),
                 None => Change::new(verb, ["all topics"]),
-            };
-            election.with_action(action)
+            }
         }
         Request::AlterPartitionReassignments(change) => {
             let moves = change.partitions.iter().map(|one| match &one.replicas {
                 Some(nodes) => format!("{}-{} to [{}]", one.topic, one.partition, list(nodes)),
                 None => format!("{}-{} back", one.topic, one.partition),
             });
-            Change::new("move replicas", moves).with_action("move replicas")
+            Change::new("move replicas", moves)
         }
         Request::UpdateFeatures(change) => {
             let levels = change.updates.iter().map(|one| format!("{}={}", one.name, one.level));
-            Change::new("update features", levels).with_action("update features")
+            Change::new("update features", levels)
         }
         Request::AlterScramCredentials(change) => describe_users(&change.changes),
         Request::CreateAcls(change) => Change::new("add acl", change.acls.iter().map(entry)),
@@ -243,14 +227,7 @@ fn describe_deletion(topics: &[TopicReference], image: &MetadataImage) -> Change
     let names = topics
         .iter()
         .map(|one| one.name.clone().unwrap_or_else(|| topic_name(image, one.topic_id)));
-    let change = Change::new("delete topic", names);
-    if topics.iter().all(|one| one.name.is_some()) {
-        return change;
-    }
-
-    let requested =
-        topics.iter().map(|one| one.name.clone().unwrap_or_else(|| one.topic_id.to_string()));
-    change.with_action(&format!("delete topic {}", list(requested)))
+    Change::new("delete topic", names)
 }
 
 fn describe_users(changes: &[ScramChange]) -> Change {
@@ -258,12 +235,7 @@ fn describe_users(changes: &[ScramChange]) -> Change {
         Some(_) => one.user.clone(),
         None => format!("{} (delete password)", one.user),
     });
-    let change = Change::new("alter user", users);
-    if changes.iter().all(|one| one.credential.is_some()) {
-        return change;
-    }
-
-    change.with_action(&format!("alter user {}", list(changes.iter().map(|one| &one.user))))
+    Change::new("alter user", users)
 }
 
 fn describe_role(change: &AlterRole) -> Change {
@@ -289,8 +261,7 @@ fn describe_mirror(request: &AlterMirror, image: &MetadataImage) -> Change {
         MirrorChange::DeleteTopics(ids) => {
             let topics =
                 ids.iter().map(|id| format!("{} of mirror {name}", topic_name(image, *id)));
-            let action = format!("delete topic {} of mirror {name}", list(ids));
-            return Change::new("delete topic", topics).with_action(&action);
+            return Change::new("delete topic", topics);
         }
         MirrorChange::Declare(Declaration { principals, groups, has_moved }) => {
             let groups = groups.iter().map(|group| format!("group {group}"));

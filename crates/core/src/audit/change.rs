@@ -71,8 +71,8 @@ pub struct Change {
     about: Option<String>,
     is_routine: bool,
     deletes_data: bool,
-    /// The action of its records, if that differs from the description.
-    action: Option<String>,
+    /// The description of the whole request, if only a part was accepted.
+    requested: Option<String>,
 }
 
 impl Change {
@@ -85,7 +85,7 @@ impl Change {
             about: Some("cluster".to_owned()),
             is_routine: false,
             deletes_data: false,
-            action: None,
+            requested: None,
         }
     }
 
@@ -113,19 +113,12 @@ impl Change {
         Self { deletes_data: true, ..self }
     }
 
-    /// Gives the records a released action, which scripts compare. The description becomes their `detail`.
-    #[must_use]
-    pub fn with_action(self, action: &str) -> Self {
-        Self { action: Some(shortened(action, TEXT_MAX)), ..self }
-    }
-
     /// The same request, of which only these objects were accepted. Its records keep their action, and their `detail` and
     /// the event name what has changed.
     #[must_use]
     pub fn limited_to<T: ToString>(self, accepted: impl IntoIterator<Item = T>) -> Self {
-        let requested = self.descriptions().into_iter().next().unwrap_or_default();
-        let action = self.action.clone().unwrap_or(requested);
-        Self { objects: Self::new(&self.verb, accepted).objects, action: Some(action), ..self }
+        let requested = self.descriptions().into_iter().next();
+        Self { objects: Self::new(&self.verb, accepted).objects, requested, ..self }
     }
 
     /// The requested objects, in the order of the request.
@@ -212,8 +205,8 @@ impl Core {
 
         let log = &self.audit_log;
         for description in change.descriptions() {
-            let (action, detail) = match &change.action {
-                Some(action) => (action.clone(), Some(description)),
+            let (action, detail) = match &change.requested {
+                Some(requested) => (requested.clone(), Some(description)),
                 None => (description, None),
             };
             let event = super::Event {
