@@ -4,9 +4,10 @@ import shutil
 
 import pytest
 from control_plane import run, until
+from harness import releases
 from load import in_use
 from machine import Machine
-from release import CHART, PROGRAM, ROOT, VERSION, Release
+from release import CHART, ROOT, VERSION, Release
 
 REPOSITORY = "registry.example:5000/chronik"
 
@@ -75,11 +76,10 @@ def test_jobs_run_under_a_quota(release):
     assert "north" in release.chronik("config", "get", "broker/1", "broker.rack")
 
 
-@pytest.mark.parametrize(("commit", "reuse"), [("9ee4ae1", "--reset-then-reuse-values"), ("44bf34c", "--reuse-values")])
-def test_an_earlier_chart_upgrades_and_does_not_lose_its_registry(release, machine, tmp_path, commit, reuse):
-    run("sh", "-ec", f'git archive {commit}:packaging/helm/chronik | tar -xC "$0"', tmp_path, cwd=ROOT)
-    machine.images[f"{REPOSITORY}:{commit}"] = PROGRAM
-    release.upgrade(chart=tmp_path, image=f"{REPOSITORY}:{commit}", storage={"size": "1Gi"})
+@pytest.mark.parametrize("reuse", ["--reset-then-reuse-values", "--reuse-values"])
+def test_the_last_chart_upgrades_and_does_not_lose_its_registry(release, tmp_path, reuse):
+    run("sh", "-ec", f'git archive {releases.commits()[-1]}:packaging/helm/chronik | tar -xC "$0"', tmp_path, cwd=ROOT)
+    release.upgrade(chart=tmp_path, image=f"{REPOSITORY}:{VERSION}")
     secret = release.secret()
     release.kubectl("create", "rolebinding", "editor", "--clusterrole=edit", "--user=editor")
 
@@ -90,7 +90,6 @@ def test_an_earlier_chart_upgrades_and_does_not_lose_its_registry(release, machi
 
         release.helm(*upgrade, "--set", f"image.repository={REPOSITORY}")
         release.settle()
-        release.chronik("cluster", "finish-upgrade", "--yes")
     assert release.secret() == secret
 
 

@@ -33,9 +33,8 @@ def render(values="", *options, chart=CHART):
 @pytest.mark.parametrize(
     ("values", "expected"),
     [
-        ("image: a/b:1", '"image": "a/b:1"'),
+        ("image: {repository: a/b, tag: '1@sha256:c'}", '"image": "a/b:1@sha256:c"'),
         ("image: {tag: 20261230}", '"image": "chronik:20261230"'),
-        ("storage: {size: 1Gi}", '"storage": "1Gi"'),
         ("persistence: {size: 2Gi}", '"storage": "2Gi"'),
         ("journal: {enabled: true}", '"storage": "10Gi"'),
         ("journal: {enabled: true, size: }", '"storage": "10Gi"'),
@@ -89,6 +88,8 @@ def test_a_value_has_its_effect(values, expected):
         ("replicas: 4", "replicas"),
         ("replicaCount:", "replicaCount"),
         ("persistence: {sise: 1}", "sise"),
+        ("storage: {size: 1Gi}", "persistence.size"),
+        ("image: a/b:1", "image"),
         ("journal: {enable: true}", "enable"),
         ("journal: {moveBack: true}", "needs journal.enabled"),
         ('{journal: {enabled: true}, properties: "a=b\\n journal.dir = /a"}', "only one"),
@@ -223,8 +224,8 @@ def test_the_package_has_the_image_of_its_version(tmp_path):
     assert set(re.findall(r'"image": "(.*?)"', json.dumps(manifests))) == {f"registry.example/chronik:{version}"}
 
 
-@pytest.mark.parametrize("commit", ["9ee4ae1", "44bf34c", "38e1b7a", "0c23134"])
-def test_check_starts_the_values_of_an_earlier_release(commit):
+def test_check_starts_the_values_of_the_last_release():
+    commit = (ROOT / "tests/upgrade/releases.txt").read_text().split()[-1]
     values = run("git", "show", f"{commit}:packaging/helm/chronik/values.yaml")
     assert "3 nodes are ready" in run("packaging/helm/check", "--values", "-", text=values)
 

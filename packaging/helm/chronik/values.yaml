@@ -10,7 +10,7 @@ fullnameOverride: ""
 # that are not ready. Set it back to false when they are, so that the others get the values too.
 repair: false
 
-# The image of packaging/Dockerfile; also as one text, such as registry.example/chronik:0.12.0.
+# The image of packaging/Dockerfile. A tag can have a digest, as in 0.15.0@sha256:….
 # Empty: the repository and the version in Chart.yaml.
 image:
   repository: ""
@@ -50,11 +50,9 @@ existingSecret: ""
 existingSecretKey: secret
 
 # The volume of each node. docs/kubernetes.md shows how to enlarge it. An empty class selects the default of the cluster.
-# storage.size and storage.className are other names, and have precedence.
 persistence:
   size: 20Gi
   storageClass: ""
-storage: {}
 
 # A second volume for the journal of each node; docs/sizing.md says when it pays. To add it to a running cluster, or to
 # remove it, follow docs/kubernetes.md. Below 4Gi, the node lowers its default sizes of the journal.

@@ -12,11 +12,9 @@ has_name() { # NODE
   getent hosts "$NAME-$1.$DOMAIN" >/dev/null
 }
 
-# Asks what the readiness probe asks, in clear text, which also a listener with TLS answers. The image of 0.10.0 has no curl.
+# Asks what the readiness probe asks, in clear text, which also a listener with TLS answers.
 is_ready() { # NODE
-  # shellcheck disable=SC2016
-  local ask='exec 3<>"/dev/tcp/$0/9644"; printf "GET /readyz?in_sync HTTP/1.0\r\nHost: localhost\r\n\r\n" >&3; head -n 1 <&3'
-  [[ $(timeout 3 bash -ec "$ask" "$NAME-$1.$DOMAIN" 2>/dev/null) == HTTP/1.?\ 200* ]]
+  curl --fail --silent --noproxy '*' --max-time 3 --output /dev/null "http://$NAME-$1.$DOMAIN:9644/readyz?in_sync"
 }
 
 # Without a ready controller, there is no cluster.

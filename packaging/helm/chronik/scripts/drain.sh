@@ -80,7 +80,7 @@ check_stops() {
         echo "$output"
         node=$((node - 1))
         ;;
-      2 | 7) # The image is older than this command, or the user lacks rights.
+      7) # The user lacks rights.
         printf '%s\n' "$output" "The job relies on the readiness of node $node."
         node=$((node - 1))
         ;;

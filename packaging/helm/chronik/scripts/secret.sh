@@ -1,20 +1,14 @@
 # shellcheck shell=bash
 # Fills in the Secret of the nodes once. It is empty in manifests that were rendered without the cluster.
 
-# Prints the Secret. The image of 0.10.0 has no curl, and no image has kubectl.
-request() { # METHOD [BODY]
+# Prints the Secret. The token and the body are no arguments, which other processes could read.
+request() { # METHOD [OPTION…]
   local host=kubernetes.default.svc
-  local body=${2-}
-  local response
-  response=$(
-    printf '%s\r\n' "$1 /api/v1/namespaces/$NAMESPACE/secrets/$NAME-cluster HTTP/1.0" "Host: $host" "Authorization: Bearer $(</access/token)" \
-      "Content-Type: application/merge-patch+json" "Content-Length: ${#body}" "" "$body" |
-      timeout 20 openssl s_client -quiet -verify_quiet -verify_return_error -verify_hostname $host -CAfile /access/ca.crt $host:443
-  ) || true
-
-  [[ $response == HTTP/1.?\ 200*\} ]] || fail "Kubernetes did not carry out $1 of the Secret $NAME-cluster: ${response%%$'\r'*}" \
-    "The job needs its Role, and a connection to $host. With existingSecret, there is no such job."
-  echo "$response"
+  curl --fail --silent --show-error --noproxy '*' --max-time 20 --cacert /access/ca.crt --request "$@" \
+    --header @<(echo "Authorization: Bearer $(</access/token)") --header "Content-Type: application/merge-patch+json" \
+    "https://$host/api/v1/namespaces/$NAMESPACE/secrets/$NAME-cluster?pretty=false" ||
+    fail "Kubernetes did not carry out $1 of the Secret $NAME-cluster." \
+      "The job needs its Role, and a connection to $host. With existingSecret, there is no such job."
 }
 
 stored=$(request GET)
@@ -28,5 +22,5 @@ fi
 
 # With the version, only one of two jobs succeeds.
 [[ $stored =~ \"resourceVersion\":\"[^\"]*\" ]]
-request PATCH "{\"metadata\":{${BASH_REMATCH[0]}},\"stringData\":{\"secret\":\"$(openssl rand -hex 32)\"}}" >/dev/null
+echo "{\"metadata\":{${BASH_REMATCH[0]}},\"stringData\":{\"secret\":\"$(openssl rand -hex 32)\"}}" | request PATCH --data @- >/dev/null
 echo "Created the secret in $NAME-cluster."

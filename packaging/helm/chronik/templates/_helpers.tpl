@@ -79,15 +79,10 @@ projected:
 
 {{- /* The fields that all containers have. */}}
 {{- define "chronik.container" -}}
-{{- $image := .Values.image | default dict }}
-{{- if kindIs "string" $image -}}
-image: {{ $image | quote }}
-imagePullPolicy: IfNotPresent
-{{- else -}}
+{{- $image := .Values.image | default dict -}}
 {{- $tag := $image.tag | default .Chart.AppVersion -}}
 image: "{{ $image.repository | default .Chart.Annotations.imageRepository }}:{{ ternary $tag (int64 $tag) (kindIs "string" $tag) }}"
 imagePullPolicy: {{ $image.pullPolicy | default "IfNotPresent" }}
-{{- end }}
 securityContext: {{ toJson .Values.securityContext }}
 {{- end }}
 

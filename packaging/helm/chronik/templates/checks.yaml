@@ -10,6 +10,11 @@
 {{- include "chronik.checkNumbers" (dict "path" "setup" "value" (include "chronik.setup" . | default "{}" | fromJson)) }}
 {{- include "chronik.checkNumbers" (dict "path" "extraEnv" "value" .Values.extraEnv) }}
 
+{{- /* The schema cannot refuse this value, because --reuse-values brings the empty default of the last chart. */}}
+{{- if .Values.storage }}
+{{- fail "storage.size and storage.className were removed; set persistence.size and persistence.storageClass" }}
+{{- end }}
+
 {{- if and .Values.clusterSecret .Values.existingSecret }}
 {{- fail "set either clusterSecret or existingSecret" }}
 {{- end }}
@@ -64,8 +69,8 @@
   {{- end }}
 {{- end }}
 
-{{- /* `--set image.tag=…` replaces an image that is one text, and its repository with it. */}}
-{{- if and $running (not (kindIs "string" .Values.image)) (not (.Values.image).repository) }}
+{{- /* Without a repository in the values, the nodes would leave the registry of their operator. */}}
+{{- if and $running (not (.Values.image).repository) }}
 {{- $before := regexReplaceAll "(:[^:/@]+)?(@.*)?$" (first $running.spec.template.spec.containers).image "" }}
 {{- $default := .Chart.Annotations.imageRepository }}
 {{- if not (has $before (list $default "chronik")) }}

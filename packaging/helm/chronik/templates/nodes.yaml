@@ -28,12 +28,12 @@ spec:
         name: data
       spec:
         accessModes: [ReadWriteOnce]
-        {{- with (.Values.storage).className | default (.Values.persistence).storageClass }}
+        {{- with (.Values.persistence).storageClass }}
         storageClassName: {{ ternary "" . (eq . "-") | quote }}
         {{- end }}
         resources:
           requests:
-            storage: {{ (.Values.storage).size | default (.Values.persistence).size | required "persistence.size is empty" }}
+            storage: {{ (.Values.persistence).size | required "persistence.size is empty" }}
     {{- if (.Values.journal).enabled }}
     - metadata:
         name: journal
