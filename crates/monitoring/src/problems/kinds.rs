@@ -83,7 +83,7 @@ kinds! {
         "Check the topics, their retention and cleanup.policy, and the rights, and repeat the changes that are \
          missing. Then remove the file cleanup-paused.";
     JOURNAL_BLOCKED: "journal_blocked", Warn,
-        "The log output of the node names the partitions. See docs/cluster.md#a-full-journal.";
+        "The log output of the node names the partitions. See docs/disks.md#a-full-journal.";
     CLEANUP_FAILING: "cleanup_failing", Warn,
         "Remove the cause of the error. The node repeats retention and compaction by itself. Until then, these logs \
          grow, and keep records beyond their time. If the disk has no free byte, restart the node.";
