@@ -10,6 +10,12 @@
 //! **Not here:** validation of batches (`chronik-protocol`), waiting for durability and replicas
 //! (`broker`).
 
+pub(crate) mod admission;
+pub(crate) mod backpressure;
+pub(crate) mod direct_write;
+pub(crate) mod heavy_topics;
+pub(crate) mod write_caching;
+
 use std::sync::Arc;
 
 use bytes::Bytes;
@@ -19,14 +25,14 @@ use chronik_protocol::batch::{
 use chronik_protocol::validate::ValidBatch;
 use chronik_types::{LeaderEpoch, Offset, Timestamp, TransactionProtocol};
 
-use crate::admission::AppendPermit;
-use crate::direct_write::WithheldAppend;
+use crate::append::admission::AppendPermit;
+use crate::append::direct_write::WithheldAppend;
+use crate::append::write_caching::WriteCaching;
 use crate::error::{AppendError, StorageStopped};
+use crate::log::tail::TailBatch;
 use crate::log::{Log, LogState, WrittenLog};
 use crate::mutations;
 use crate::producers::{AppendedMarker, Producers, SequenceCheck};
-use crate::tail::TailBatch;
-use crate::write_caching::WriteCaching;
 
 /// The source of an append, which determines the checks.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

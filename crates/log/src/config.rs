@@ -3,7 +3,7 @@
 use std::path::PathBuf;
 use std::time::Duration;
 
-use crate::write_caching::WriteCaching;
+use crate::append::write_caching::WriteCaching;
 
 /// Options of the storage engine of one broker.
 #[derive(Clone, Debug)]

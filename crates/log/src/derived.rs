@@ -28,10 +28,10 @@ use chronik_types::{Monotonic, Offset};
 use parking_lot::Mutex;
 
 use crate::error::{DiskError, ReadError};
-use crate::file_locks::FileGuard;
 use crate::log::{Log, WrittenLog};
 use crate::segment::view::SegmentView;
 use crate::volume::SharedVolume;
+use crate::volume::file_locks::FileGuard;
 
 /// The pause after a failed rebuild, which each read would otherwise repeat.
 const RETRY_AFTER: Duration = Duration::from_secs(60);

@@ -27,10 +27,10 @@ use chronik_env::{DirEntry, Env};
 use chronik_types::{Offset, PartitionId, TopicPartition};
 
 pub use self::copy::{DirMove, DirMoveStep};
-use crate::deletion::Deletion;
-use crate::dirs::{DELETE_SUFFIX, dir_name};
 use crate::error::{DiskError, StorageStopped};
 use crate::log::Log;
+use crate::volume::deletion::Deletion;
+use crate::volume::dirs::{DELETE_SUFFIX, dir_name};
 use crate::volume::{SharedVolume, Volume};
 
 /// The directory of incomplete copies in a data directory.

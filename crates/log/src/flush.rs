@@ -13,8 +13,16 @@
 //!   removed later.
 //! - The next round repeats a failed write. A failed sync stops the volume.
 //!
-//! **Not here:** the contents of segments (`segment::active`), the threads of a flush (`flush_batch`), writing the files
-//! (`flush_files`), flushes before there is pressure (`spread_flush`).
+//! **Not here:** the contents of segments (`segment::active`), the threads of a flush (`flush::batch`), writing the files
+//! (`flush::files`), flushes before there is pressure (`flush::spread`).
+
+pub(crate) mod batch;
+pub(crate) mod blocked_journal;
+pub(crate) mod dirty_logs;
+pub(crate) mod files;
+pub(crate) mod speed;
+pub(crate) mod spread;
+pub(crate) mod stall;
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
@@ -26,14 +34,14 @@ use chronik_protocol::batch::BatchHeader;
 use chronik_types::{Offset, Timestamp, TopicPartition};
 
 use crate::config::LogConfig;
-use crate::dirs::dir_name;
 use crate::error::{FlushError, StorageStopped};
-use crate::flush_files::FlushedFiles;
-use crate::leader_epochs::LeaderEpochs;
+use crate::flush::files::FlushedFiles;
+use crate::log::leader_epochs::LeaderEpochs;
+use crate::log::offsets::Offsets;
 use crate::log::{Log, LogState, WrittenLog};
 use crate::mutations;
-use crate::offsets::Offsets;
 use crate::segment::active::ActiveSegment;
+use crate::volume::dirs::dir_name;
 use crate::volume::{SharedVolume, Volume};
 
 /// Maximum number of logs whose files are synced together.
@@ -89,7 +97,7 @@ pub(crate) struct FlushPlan {
     pub(crate) active_unloaded: bool,
     pub(crate) stale: BTreeSet<String>,
     /// Set if a producer snapshot must be written, because the log has or had a producer.
-    pub(crate) producers: Option<crate::producer_loader::ProducerLoader>,
+    pub(crate) producers: Option<crate::producers::loader::ProducerLoader>,
     pub(crate) newest_snapshot: Option<Offset>,
     /// Whether this flush must sync the directory of the log, because a crash can have left it
     /// unsynced.

@@ -8,8 +8,15 @@
 //!   are submitted under this mutex.
 //! - A log that was never written has no journal ID, no file and no [`WrittenLog`].
 //!
-//! **Not here:** the order of the offsets (`offsets`), appends (`append`), reads (`read`, `lookup`),
-//! truncation (`truncate`), writing of segments (`flush`), leadership (`broker`).
+//! **Not here:** the order of the offsets (`log::offsets`), appends (`append`), reads (`read`, `read::lookup`),
+//! truncation (`log::truncate`), writing of segments (`flush`), leadership (`broker`).
+
+pub(crate) mod current_volume;
+pub(crate) mod leader_epochs;
+pub(crate) mod offsets;
+pub(crate) mod size;
+pub(crate) mod tail;
+pub(crate) mod truncate;
 
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::sync::{Arc, Weak};
@@ -18,26 +25,26 @@ use chronik_journal::{DurableRecord, JournalRecord, LogId, Lsn, WriteClass};
 use chronik_types::{LeaderEpoch, Offset, Purged, Timestamp, TopicPartition};
 use parking_lot::{Condvar, Mutex, MutexGuard};
 
-use crate::admission::MemoryReservation;
-use crate::cleanup_failures::Cleanup;
+use crate::append::admission::MemoryReservation;
+use crate::append::direct_write::WithheldAppends;
+use crate::append::write_caching::SyncDeadlines;
+use crate::append::write_caching::WriteCaching;
+use crate::cleanup::failures::Cleanup;
 use crate::compaction::state::CompactionState;
 use crate::config::LogConfig;
-use crate::current_volume::CurrentVolume;
 use crate::damage::StablePrefix;
-use crate::direct_write::WithheldAppends;
 use crate::error::{AppendError, DiskError};
-use crate::leader_epochs::LeaderEpochs;
+use crate::log::current_volume::CurrentVolume;
+use crate::log::leader_epochs::LeaderEpochs;
+use crate::log::offsets::Offsets;
+use crate::log::tail::Tail;
 use crate::mutations;
-use crate::offsets::Offsets;
-use crate::producer_state::ProducerState;
+use crate::producers::state::ProducerState;
+use crate::producers::transactions::Transactions;
+use crate::producers::verification::Verifications;
 use crate::producers::{ProducerSummary, Producers};
 use crate::segment::Segments;
-use crate::tail::Tail;
-use crate::transactions::Transactions;
-use crate::verification::Verifications;
 use crate::volume::{SharedVolume, Volume};
-use crate::write_caching::SyncDeadlines;
-use crate::write_caching::WriteCaching;
 
 /// Receives changes of the durable end offset and the log start offset of a log.
 pub trait LogListener: Send + Sync {
@@ -175,9 +182,9 @@ pub(crate) struct WrittenLog {
     /// Tickets of submissions that are not durable yet and do not require a flush.
     pub(crate) unpinned_tickets: Vec<u64>,
     pub(crate) withheld: WithheldAppends,
-    /// Whether the last append, or a withheld one, was one of a heavy topic (`heavy_topics`).
+    /// Whether the last append, or a withheld one, was one of a heavy topic (`append::heavy_topics`).
     pub(crate) is_heavy: bool,
-    /// Whether [`CachedLogs`](crate::write_caching::CachedLogs) has this log.
+    /// Whether [`CachedLogs`](crate::append::write_caching::CachedLogs) has this log.
     pub(crate) is_in_cached_logs: bool,
     pub(crate) sync_deadlines: SyncDeadlines,
     /// Bytes that were flushed since the last producer snapshot.

@@ -9,8 +9,15 @@
 //! - The first offset of an open transaction is at or below the offsets of all its records.
 //! - Only a marker or a truncation removes an open transaction.
 //!
-//! **Not here:** the state on disk (`producer_snapshot`), the verification of transactions
-//! (`verification`).
+//! **Not here:** the state on disk (`producers::snapshot`), the verification of transactions
+//! (`producers::verification`).
+
+pub(crate) mod loader;
+pub(crate) mod repeated_batch;
+pub(crate) mod snapshot;
+pub(crate) mod state;
+pub(crate) mod transactions;
+pub(crate) mod verification;
 
 use std::collections::{BTreeMap, BTreeSet};
 

@@ -10,7 +10,11 @@
 //! - Only [`SegmentRead::run`] reads files, and it holds no lock. If the generation of the log has
 //!   changed meanwhile, the result is discarded.
 //!
-//! **Not here:** the search for aborted transactions (`aborted`), lookups by timestamp (`lookup`).
+//! **Not here:** the search for aborted transactions (`read::aborted`), lookups by timestamp (`read::lookup`).
+
+pub(crate) mod aborted;
+pub(crate) mod cache;
+pub(crate) mod lookup;
 
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
@@ -22,7 +26,7 @@ use chronik_types::Offset;
 use crate::damage::StablePrefix;
 use crate::error::ReadError;
 use crate::log::{Log, LogState};
-use crate::transactions::AbortedTransaction;
+use crate::producers::transactions::AbortedTransaction;
 use crate::volume::Volume;
 
 /// The records that a read can return.

@@ -16,7 +16,11 @@
 //!   that no flush, truncation or retention changes its files.
 //! - The duration does not depend on the size of segments.
 //!
-//! **Not here:** the effect of the journal records (`replay`).
+//! **Not here:** the effect of the journal records (`recovery::replay`).
+
+pub(crate) mod lost_flushes;
+pub(crate) mod replay;
+pub(crate) mod unopened_logs;
 
 use std::collections::{BTreeMap, BTreeSet, HashMap};
 use std::path::Path;
@@ -26,24 +30,24 @@ use chronik_env::{DirEntry, Env, OpenMode};
 use chronik_journal::{FlushRecord, LogId, RecoveredLog};
 use chronik_types::{Offset, TopicPartition};
 
-use crate::checkpoint;
 use crate::compaction::state::CompactionState;
 use crate::compaction::swap;
 use crate::config::LogConfig;
-use crate::deletion::Deletion;
 use crate::derived::checkpoints;
-use crate::dirs::{LogDirs, STRAY_SUFFIX, dir_name};
 use crate::error::{DiskError, LogError};
+use crate::log::offsets::Offsets;
+use crate::log::truncate::{BatchBoundary, find_boundary};
 use crate::log::{LogState, WrittenLog};
-use crate::offsets::Offsets;
-use crate::producer_snapshot;
-use crate::replay::{ReplayedLog, replay};
+use crate::producers::snapshot;
+use crate::producers::verification::Verifications;
+use crate::recovery::replay::{ReplayedLog, replay};
+use crate::segment::checkpoint;
 use crate::segment::{
     PRODUCER_SUFFIXES, SEGMENT_SUFFIXES, Segment, Segments, parse_file_name, path_of,
 };
-use crate::truncate::{BatchBoundary, find_boundary};
-use crate::verification::Verifications;
 use crate::volume::SharedVolume;
+use crate::volume::deletion::Deletion;
+use crate::volume::dirs::{LogDirs, STRAY_SUFFIX, dir_name};
 
 /// Logs from the journal that have not been opened yet.
 pub(crate) type UnopenedLogs = HashMap<TopicPartition, (LogId, RecoveredLog)>;
@@ -151,7 +155,7 @@ fn find_segments(
         return Ok(Segments::empty(replayed.flushed_end));
     }
     let mut listing = swap::recover(env, &dir)?;
-    producer_snapshot::check_format(env, &dir, &listing)?;
+    snapshot::check_format(env, &dir, &listing)?;
     if needed && flushed.active_segment.is_some() {
         let end = replayed.flushed_end;
         checkpoints::restore(shared, &dir, partition.topic_id, end, &flushed.epochs, &mut listing);

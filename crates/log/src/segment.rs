@@ -19,6 +19,7 @@
 //! **Not here:** rolling and writing segments (`segment::active`), reading them (`segment::view`).
 
 pub(crate) mod active;
+pub(crate) mod checkpoint;
 pub(crate) mod index_entries;
 pub(crate) mod offset_index;
 pub(crate) mod scan;
@@ -33,9 +34,9 @@ use std::sync::Arc;
 
 use chronik_types::Offset;
 
+use crate::producers::transactions::AbortedTransaction;
 use crate::segment::active::ActiveSegment;
 use crate::segment::txn_index::AbortedChecksum;
-use crate::transactions::AbortedTransaction;
 
 /// Suffixes of the files of a segment.
 pub(crate) const SEGMENT_SUFFIXES: [&str; 4] = ["log", "index", "timeindex", "txnindex"];

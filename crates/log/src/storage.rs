@@ -29,17 +29,17 @@ use parking_lot::{Mutex, RwLock, RwLockWriteGuard};
 pub use self::replica_permits::ReplicaPermits;
 pub use self::separation::SeparationError;
 use crate::FullDisk;
-use crate::cleanup_failures::CleanupFailure;
-use crate::completions::JournalCompletions;
+use crate::cleanup::failures::CleanupFailure;
 use crate::config::{LogConfig, Options};
-use crate::dirs::{dir_name, partition_of};
 use crate::error::{DiskError, FlushError, LogError, OpenError};
-use crate::flush_speed::MemoryRange;
+use crate::flush::speed::MemoryRange;
 use crate::log::{Log, LogListener};
 use crate::mutations;
-use crate::stats::StorageStats;
+use crate::volume::completions::JournalCompletions;
+use crate::volume::dirs::{dir_name, partition_of};
+use crate::volume::health::VolumeHealth;
+use crate::volume::stats::StorageStats;
 use crate::volume::{RecoveryReport, Volume};
-use crate::volume_health::VolumeHealth;
 
 /// The directory of the journal in a data directory that is a volume of its own.
 pub const VOLUME_JOURNAL: &str = "volume-journal";

@@ -13,6 +13,17 @@
 //!
 //! **Not here:** the volume of each log (`storage`), the schedule of flush and retention rounds (`broker`).
 
+pub(crate) mod completions;
+pub(crate) mod deletion;
+pub(crate) mod dirs;
+pub(crate) mod file_locks;
+pub(crate) mod health;
+pub(crate) mod high_watermarks;
+pub(crate) mod open_files;
+pub(crate) mod space;
+pub(crate) mod stats;
+pub(crate) mod votes;
+
 use std::collections::{HashMap, HashSet};
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
@@ -29,36 +40,36 @@ use chronik_types::{Monotonic, Offset, TopicPartition};
 use parking_lot::{Mutex, RwLock};
 use tokio::sync::{Notify, watch};
 
-use crate::admission::{Admission, AdmissionOutcome, AppendPermit};
-use crate::cache::BatchCache;
-use crate::cleanup_failures::{Cleanup, CleanupFailures, Retry};
-use crate::cleanup_time::ConfirmedTime;
+use crate::append::admission::{Admission, AdmissionOutcome, AppendPermit};
+use crate::append::direct_write::{DirectWriteQueue, WithheldAppends};
+use crate::append::heavy_topics::HeavyTopics;
+use crate::append::write_caching::CachedLogs;
+use crate::cleanup::failures::{Cleanup, CleanupFailures, Retry};
+use crate::cleanup::time::ConfirmedTime;
 use crate::compaction::schedule::CompactionSchedule;
-use crate::completions::{self, JournalCompletions};
 use crate::config::{LogConfig, Options};
 use crate::damage::Suspects;
-use crate::deletion::Deletion;
 use crate::derived::Rebuilds;
-use crate::direct_write::{DirectWriteQueue, WithheldAppends};
-use crate::dirs::LogDirs;
-use crate::dirty_logs::DirtyLogs;
 use crate::error::{AdmitError, DiskError, LogError, OpenError, StorageStopped};
-use crate::file_locks::FileLocks;
-use crate::flush_speed::{FlushSpeed, MemoryRange};
-use crate::flush_stall::FlushStall;
-use crate::heavy_topics::HeavyTopics;
-use crate::high_watermarks::UnstoredHighWatermarks;
-use crate::leader_epochs::LeaderEpochs;
+use crate::flush::dirty_logs::DirtyLogs;
+use crate::flush::speed::{FlushSpeed, MemoryRange};
+use crate::flush::spread::SpreadFlush;
+use crate::flush::stall::FlushStall;
+use crate::log::leader_epochs::LeaderEpochs;
+use crate::log::offsets::Offsets;
 use crate::log::{Log, LogListener, LogState, WrittenLog};
-use crate::offsets::Offsets;
-use crate::open_files::OpenFiles;
+use crate::producers::verification::Verifications;
+use crate::read::cache::BatchCache;
 use crate::recovery;
-use crate::spread_flush::SpreadFlush;
-use crate::stats::FlushCounters;
-use crate::verification::Verifications;
-use crate::volume_health::VolumeHealth;
-use crate::votes::VoteStore;
-use crate::write_caching::CachedLogs;
+use crate::volume::completions::{self, JournalCompletions};
+use crate::volume::deletion::Deletion;
+use crate::volume::dirs::LogDirs;
+use crate::volume::file_locks::FileLocks;
+use crate::volume::health::VolumeHealth;
+use crate::volume::high_watermarks::UnstoredHighWatermarks;
+use crate::volume::open_files::OpenFiles;
+use crate::volume::stats::FlushCounters;
+use crate::volume::votes::VoteStore;
 
 /// The most journal space that a record without a batch or leader epochs takes.
 const SMALL_RECORD_BYTES_MAX: usize = 64;

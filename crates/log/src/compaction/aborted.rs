@@ -3,7 +3,7 @@
 use chronik_protocol::batch::BatchHeader;
 use chronik_types::{Offset, ProducerId};
 
-use crate::transactions::AbortedTransaction;
+use crate::producers::transactions::AbortedTransaction;
 
 /// All aborted transactions that overlap a range of offsets, also those whose marker is after it.
 #[derive(Debug, Default)]

@@ -10,7 +10,7 @@ use chronik_types::{LeaderEpoch, Offset};
 use crate::compaction::aborted::AbortedRange;
 use crate::compaction::filter::{BatchFilter, FilterProgress, Remainder};
 use crate::mutations;
-use crate::transactions::AbortedTransaction;
+use crate::producers::transactions::AbortedTransaction;
 
 /// A batch of the new segment.
 #[derive(Clone, Debug, PartialEq, Eq)]

@@ -21,7 +21,7 @@ use std::sync::atomic::Ordering;
 use chronik_journal::LogId;
 use chronik_types::{Offset, TopicPartition};
 
-use crate::cleanup_failures::Cleanup;
+use crate::cleanup::failures::Cleanup;
 use crate::compaction::candidate::Candidate;
 use crate::compaction::erasure::Erasure;
 use crate::compaction::filter::BatchFilter;

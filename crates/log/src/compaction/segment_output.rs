@@ -13,11 +13,11 @@ use chronik_types::Offset;
 use crate::compaction::rewriter::CompactedBatch;
 use crate::compaction::swap::temporary_path;
 use crate::config::LogConfig;
-use crate::dirs::remove_file;
 use crate::error::DiskError;
+use crate::producers::transactions::AbortedTransaction;
 use crate::segment::active::{ActiveSegment, SegmentWrite};
 use crate::segment::{SEGMENT_SUFFIXES, Segment};
-use crate::transactions::AbortedTransaction;
+use crate::volume::dirs::remove_file;
 
 /// Writes the files of a compacted segment, under temporary names until the swap.
 pub(crate) struct SegmentOutput {

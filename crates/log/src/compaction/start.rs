@@ -4,7 +4,7 @@ use std::sync::Arc;
 
 use chronik_journal::LogId;
 
-use crate::cleanup_failures::{Cleanup, Retry};
+use crate::cleanup::failures::{Cleanup, Retry};
 use crate::compaction::run::{Compaction, CompactionOptions};
 use crate::compaction::selection::must_close_segment;
 use crate::error::{CompactionError, DiskError};

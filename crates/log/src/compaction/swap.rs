@@ -22,9 +22,9 @@ use std::path::{Path, PathBuf};
 use chronik_env::{DirEntry, Env, OpenMode};
 use chronik_types::Offset;
 
-use crate::dirs::remove_file;
 use crate::error::DiskError;
 use crate::segment::{SEGMENT_SUFFIXES, file_name, parse_file_name, path_of};
+use crate::volume::dirs::remove_file;
 
 const TEMPORARY: &str = ".cleaned";
 const SWAP: &str = ".swap";

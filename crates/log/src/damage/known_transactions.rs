@@ -9,9 +9,9 @@ use chronik_types::{Offset, ProducerEpoch, ProducerId};
 use crate::damage::scan::{DamageScan, Extent, FlushedLog, Part};
 use crate::error::{DiskError, RepairError};
 use crate::log::Log;
+use crate::producers::transactions::AbortedTransaction;
 use crate::segment::active::read_index;
 use crate::segment::{parse_file_name, path_of, txn_index};
-use crate::transactions::AbortedTransaction;
 
 /// Without a snapshot, earlier segments of at least this size are searched for open transactions.
 const SEARCH_BYTES: u64 = 256 << 20;

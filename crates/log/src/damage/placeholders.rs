@@ -11,7 +11,7 @@ use chronik_types::{LeaderEpoch, Offset, ProducerEpoch, ProducerId, Timestamp};
 
 use crate::damage::lost_commits::LostCommit;
 use crate::damage::scan::FlushedLog;
-use crate::transactions::AbortedTransaction;
+use crate::producers::transactions::AbortedTransaction;
 
 /// Batches without records for `offsets`, one for each leader epoch. The markers of `aborted` transactions
 /// are restored, because consumers would otherwise receive their records. Each of the `commits` that fits into

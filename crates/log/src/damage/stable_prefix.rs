@@ -10,10 +10,10 @@ use std::sync::Arc;
 
 use chronik_types::Offset;
 
-use crate::aborted::ordered;
 use crate::error::{DiskError, ReadError};
 use crate::log::{Log, LogState};
-use crate::transactions::{AbortedTransaction, Transactions};
+use crate::producers::transactions::{AbortedTransaction, Transactions};
+use crate::read::aborted::ordered;
 
 /// The transactions of a log before the damage of one segment.
 #[derive(Debug)]

@@ -7,11 +7,11 @@ use std::path::Path;
 use chronik_env::OpenMode;
 use chronik_types::{Offset, TopicPartition};
 
-use crate::checkpoint;
-use crate::dirs::dir_name;
 use crate::error::DiskError;
-use crate::replay::replay;
+use crate::recovery::replay::replay;
+use crate::segment::checkpoint;
 use crate::segment::path_of;
+use crate::volume::dirs::dir_name;
 use crate::volume::{SharedVolume, Volume};
 
 impl Volume {

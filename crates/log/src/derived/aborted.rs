@@ -10,11 +10,11 @@ use chronik_types::Offset;
 
 use crate::error::ReadError;
 use crate::log::Log;
+use crate::producers::transactions::AbortedTransaction;
 use crate::segment::active::read_index;
 use crate::segment::path_of;
 use crate::segment::txn_index::{self, AbortedChecksum};
 use crate::segment::view::{SegmentView, ViewedSegment};
-use crate::transactions::AbortedTransaction;
 
 impl Log {
     /// The aborted transactions of a segment with a marker at or above `from`.

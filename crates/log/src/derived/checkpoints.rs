@@ -5,9 +5,9 @@ use std::path::Path;
 use chronik_env::DirEntry;
 use chronik_types::{LeaderEpoch, Offset, TopicId};
 
-use crate::checkpoint::{self, LEADER_EPOCHS, PARTITION_METADATA};
 use crate::error::{DiskError, ReadError};
 use crate::log::Log;
+use crate::segment::checkpoint::{self, LEADER_EPOCHS, PARTITION_METADATA};
 use crate::segment::view::SegmentView;
 use crate::segment::{PRODUCER_SUFFIXES, file_name, parse_file_name};
 use crate::volume::SharedVolume;

@@ -6,7 +6,7 @@ use chronik_types::Offset;
 
 use crate::error::ReadError;
 use crate::log::Log;
-use crate::producer_snapshot::{self, encode, encode_kafka};
+use crate::producers::snapshot::{self, encode, encode_kafka};
 use crate::segment::path_of;
 use crate::segment::view::SegmentView;
 
@@ -29,7 +29,7 @@ impl Log {
         let ours = path_of(dir, at, "producers");
         let kafkas = path_of(dir, at, "snapshot");
 
-        let files = match producer_snapshot::read(&shared.env, dir, at)? {
+        let files = match snapshot::read(&shared.env, dir, at)? {
             // A `.noproducers` file has no counterpart in Kafka's format.
             Some(_) if shared.read_derived(&ours).is_empty() => return Ok(0),
             Some(producers) => vec![(kafkas, encode_kafka(&producers))],

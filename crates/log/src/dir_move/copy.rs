@@ -16,15 +16,15 @@ use chronik_types::Offset;
 
 use super::handover::{self, Frozen, Handover};
 use super::{DirMoveError, MOVED, MOVING, discard, rename_durably};
-use crate::deletion::Deletion;
-use crate::dirs::{STRAY_SUFFIX, dir_name};
 use crate::error::{DiskError, StorageStopped};
 use crate::log::{Log, LogState, WrittenLog};
 use crate::mutations;
 use crate::segment::{SEGMENT_SUFFIXES, Segment, file_name, parse_file_name};
 use crate::storage::Storage;
 use crate::volume::Volume;
-use crate::volume_health::VolumeHealth;
+use crate::volume::deletion::Deletion;
+use crate::volume::dirs::{STRAY_SUFFIX, dir_name};
+use crate::volume::health::VolumeHealth;
 
 /// The size of one read and write.
 const CHUNK_BYTES: u64 = 1 << 20;

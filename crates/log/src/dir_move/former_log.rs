@@ -7,11 +7,11 @@ use chronik_journal::{FlushRecord, JournalRecord, LogId, Lsn, RecoveredLog};
 use chronik_types::Offset;
 
 use crate::config::LogConfig;
-use crate::deletion::Deletion;
 use crate::error::StorageStopped;
 use crate::log::Log;
 use crate::recovery;
 use crate::volume::Volume;
+use crate::volume::deletion::Deletion;
 
 /// The log as the journal of the source still has it, after the open log has changed to the target.
 pub(super) struct FormerLog {

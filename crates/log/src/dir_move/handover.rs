@@ -19,7 +19,7 @@ use chronik_journal::{LogId, Lsn};
 
 use super::former_log::FormerLog;
 use super::{DirMoveError, DirMoveStep};
-use crate::direct_write::WithheldAppends;
+use crate::append::direct_write::WithheldAppends;
 use crate::error::StorageStopped;
 use crate::log::{Log, LogState, WrittenLog};
 use crate::mutations;

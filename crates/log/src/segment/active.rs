@@ -18,10 +18,10 @@ use chronik_types::{Offset, Timestamp};
 use crate::config::LogConfig;
 use crate::error::DiskError;
 use crate::mutations;
-use crate::open_files::OpenFiles;
+use crate::producers::transactions::AbortedTransaction;
 use crate::segment::scan::SegmentScan;
 use crate::segment::{Segment, index_entries, offset_index, path_of, time_index, txn_index};
-use crate::transactions::AbortedTransaction;
+use crate::volume::open_files::OpenFiles;
 
 /// Limit for reading an index file.
 const INDEX_BYTES_MAX: u64 = 256 << 20;

@@ -9,11 +9,11 @@ use std::path::Path;
 use chronik_types::Offset;
 
 use crate::error::DiskError;
-use crate::open_files::OpenFiles;
 use crate::segment::active::read_index;
 use crate::segment::offset_index::{ENTRY_BYTES, Entry, valid_prefix};
 use crate::segment::scan::SegmentScan;
 use crate::segment::{Segment, path_of};
+use crate::volume::open_files::OpenFiles;
 
 /// The number of valid entries of `segment` below `end`, and the last of them.
 pub(crate) fn below(

@@ -8,7 +8,7 @@ use std::ops::Range;
 use chronik_types::{Offset, ProducerId};
 use siphasher::sip::SipHasher13;
 
-use crate::transactions::AbortedTransaction;
+use crate::producers::transactions::AbortedTransaction;
 
 /// Bytes of an entry.
 pub(crate) const ENTRY_BYTES: usize = 34;

@@ -20,7 +20,7 @@ use chronik_types::Offset;
 
 use crate::derived::Suspect;
 use crate::error::{DiskError, ReadError};
-use crate::leader_epochs::LeaderEpochs;
+use crate::log::leader_epochs::LeaderEpochs;
 use crate::log::{Log, WrittenLog};
 use crate::mutations;
 use crate::read::{FetchedBatches, ReadLimit, split_placeholder};

@@ -9,14 +9,14 @@ use std::sync::Arc;
 
 use chronik_types::{LeaderEpoch, Offset, TopicPartition};
 
-use crate::deletion::Deletion;
 use crate::dir_move::{MOVING, PendingMove};
-use crate::dirs::partition_of;
 use crate::error::{DiskError, LogError};
 use crate::mutations;
-use crate::replay::replay;
+use crate::recovery::replay::replay;
 use crate::storage::Storage;
 use crate::volume::Volume;
+use crate::volume::deletion::Deletion;
+use crate::volume::dirs::partition_of;
 
 impl Volume {
     /// Retires the logs of a volume that was missing, except those of `expected`. The others are older than the replicas

@@ -6,12 +6,12 @@ use std::sync::Arc;
 use chronik_types::{PartitionId, TopicPartition};
 
 use crate::dir_move::{DirMove, DirMoveError};
-use crate::dirs::dir_name;
 use crate::error::StorageStopped;
 use crate::log::Log;
-use crate::log_size::LogSize;
+use crate::log::size::LogSize;
 use crate::storage::Storage;
 use crate::volume::Volume;
+use crate::volume::dirs::dir_name;
 
 impl Storage {
     /// Requests the move of a log to the data directory `target`, durably, in place of an earlier request in any

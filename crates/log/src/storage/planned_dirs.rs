@@ -13,9 +13,9 @@ use std::path::Path;
 
 use chronik_types::{PartitionId, TopicId, TopicPartition};
 
-use crate::dirs::dir_name;
 use crate::storage::Storage;
 use crate::volume::Volume;
+use crate::volume::dirs::dir_name;
 
 impl Storage {
     /// Plans a data directory for each replica without one. `replicas` are all those of this node, with their topics.

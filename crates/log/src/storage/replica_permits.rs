@@ -8,7 +8,7 @@ use std::time::Duration;
 use chronik_journal::WriteClass;
 use chronik_types::{Monotonic, TopicPartition};
 
-use crate::admission::AppendPermit;
+use crate::append::admission::AppendPermit;
 use crate::error::{AdmitError, StorageStopped};
 use crate::storage::Storage;
 use crate::volume::Volume;

@@ -22,11 +22,11 @@ use chronik_journal::{
 use chronik_types::{DirectoryId, TopicId, TopicPartition};
 use parking_lot::Mutex;
 
-use crate::deletion::Deletion;
 use crate::dir_move::{self, MOVED, MOVING, rename_durably};
 use crate::error::DiskError;
-use crate::replay::replay;
+use crate::recovery::replay::replay;
 use crate::storage::{Storage, VOLUME_JOURNAL};
+use crate::volume::deletion::Deletion;
 use crate::volume::{SharedVolume, Volume, record_bytes_max};
 
 /// The size of one read and write of the metadata log.

@@ -11,7 +11,7 @@ use chronik_types::{
     BrokerId, DirectoryId, LeaderEpoch, Offset, Timestamp, TopicId, TopicPartition, Uuid,
 };
 
-use crate::admission::AdmissionOutcome;
+use crate::append::admission::AdmissionOutcome;
 use crate::{
     FlushError, JournalCompletions, Log, LogConfig, LogError, LogListener, Options, Volume,
 };

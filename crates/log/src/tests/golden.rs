@@ -12,10 +12,10 @@ use chronik_protocol::batch::{
 use chronik_types::{LeaderEpoch, Offset, ProducerEpoch, ProducerId, Timestamp, TopicId, Uuid};
 
 use super::flushing::TestStorage;
+use crate::AbortedTransaction;
 use crate::append::parse_marker;
-use crate::producers::{BatchMetadata, ProducerEntry, Producers};
-use crate::segment::{offset_index, time_index, txn_index};
-use crate::{AbortedTransaction, checkpoint, producer_snapshot};
+use crate::producers::{BatchMetadata, ProducerEntry, Producers, snapshot};
+use crate::segment::{checkpoint, offset_index, time_index, txn_index};
 
 #[test]
 fn segment() {
@@ -111,10 +111,10 @@ fn producer_snapshots() {
     let mut producers = Producers::default();
     producers.insert(8, ProducerEntry { batches: vec![], transaction_start: None, ..open });
     producers.insert(9, open);
-    let bytes = producer_snapshot::encode(&producers);
+    let bytes = snapshot::encode(&producers);
     check("log/producers-1", "two producers", &bytes);
-    check("log/snapshot-1", "two producers", &producer_snapshot::encode_kafka(&producers));
-    assert_eq!(producer_snapshot::decode(&bytes), Ok(producers));
+    check("log/snapshot-1", "two producers", &snapshot::encode_kafka(&producers));
+    assert_eq!(snapshot::decode(&bytes), Ok(producers));
 }
 
 #[test]

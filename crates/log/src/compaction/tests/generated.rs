@@ -14,7 +14,7 @@ use chronik_types::{LeaderEpoch, Offset, ProducerEpoch, ProducerId, Timestamp};
 
 use crate::append::parse_marker;
 use crate::producers::Producers;
-use crate::transactions::{AbortedTransaction, aborted};
+use crate::producers::transactions::{AbortedTransaction, aborted};
 
 pub(crate) type Values = BTreeMap<u8, u64>;
 

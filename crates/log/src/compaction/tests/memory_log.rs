@@ -16,7 +16,7 @@ use crate::compaction::producers::ProducerBatches;
 use crate::compaction::rewriter::{CompactedBatch, Rewriter};
 use crate::compaction::round::CompactionRound;
 use crate::producers::Producers;
-use crate::transactions::AbortedTransaction;
+use crate::producers::transactions::AbortedTransaction;
 
 const BATCH_BYTES_MAX: usize = 1 << 20;
 
@@ -126,7 +126,7 @@ impl MemoryLog {
         let mut producers = Producers::default();
         for (header, bytes) in &log.batches {
             if let Some(ended) = producers.apply(header, parse_marker(header, bytes), 0) {
-                log.aborted.extend(crate::transactions::aborted(&ended, None));
+                log.aborted.extend(crate::producers::transactions::aborted(&ended, None));
             }
         }
         log

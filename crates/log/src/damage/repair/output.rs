@@ -18,8 +18,8 @@ use crate::damage::scan::{DamageScan, Extent, FlushedLog, Part, READ_BYTES};
 use crate::damage::unproven::{OpenTransactions, UnprovenTransaction};
 use crate::error::{DiskError, RepairError};
 use crate::log::Log;
+use crate::producers::transactions::AbortedTransaction;
 use crate::segment::{Segment, path_of};
-use crate::transactions::AbortedTransaction;
 
 /// The scan of an old segment, and the new segment that receives its intact batches and the copied ones.
 pub(super) struct RepairedSegment {

@@ -6,9 +6,9 @@ use std::sync::Arc;
 use chronik_journal::JournalRecord;
 use chronik_types::{Offset, TopicPartition};
 
-use crate::dirs::dir_name;
 use crate::log::Log;
 use crate::volume::Volume;
+use crate::volume::dirs::dir_name;
 
 /// The size and the data directory of one log.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]

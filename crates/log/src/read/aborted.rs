@@ -15,8 +15,8 @@ use chronik_types::Offset;
 
 use crate::error::ReadError;
 use crate::log::{Log, LogState, WrittenLog};
+use crate::producers::transactions::AbortedTransaction;
 use crate::segment::view::SegmentView;
-use crate::transactions::AbortedTransaction;
 
 /// Maximum number of attempts if truncations change the log during the lookup.
 const ATTEMPTS: usize = 4;

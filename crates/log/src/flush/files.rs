@@ -21,18 +21,18 @@ use chronik_protocol::batch::BatchHeader;
 use chronik_types::Offset;
 
 use crate::append::parse_marker;
-use crate::checkpoint;
-use crate::dirs::{STRAY_SUFFIX, dir_name};
 use crate::error::DiskError;
+use crate::flush::batch::FlushBatch;
 use crate::flush::{FlushExtent, FlushPlan};
-use crate::flush_batch::FlushBatch;
 use crate::mutations;
-use crate::producer_snapshot::{encode, encode_kafka};
 use crate::producers::Producers;
+use crate::producers::snapshot::{encode, encode_kafka};
+use crate::producers::transactions::{AbortedTransaction, aborted};
 use crate::segment::active::{ActiveSegment, SegmentWrite};
+use crate::segment::checkpoint;
 use crate::segment::{Segment, path_of, time_index};
-use crate::transactions::{AbortedTransaction, aborted};
 use crate::volume::SharedVolume;
+use crate::volume::dirs::{STRAY_SUFFIX, dir_name};
 
 /// Writeback starts after this many bytes, so that the final sync is short. The logs of the crash tests are small.
 const WRITEBACK_BYTES: usize = if cfg!(test) { 4 << 10 } else { 1 << 20 };
@@ -226,7 +226,7 @@ impl<'s> FlushFiles<'s> {
     fn remove_stale(&mut self, dir: &Arc<Path>, names: &BTreeSet<String>) -> Result<(), DiskError> {
         for name in names {
             let path = dir.join(name);
-            crate::dirs::remove_file(&self.shared.env, &path)?;
+            crate::volume::dirs::remove_file(&self.shared.env, &path)?;
             self.shared.files.forget(&path);
         }
         self.dirs.insert(dir.to_path_buf());

@@ -49,7 +49,7 @@ struct Pass {
 }
 
 struct ScheduledLog {
-    /// The key in [`DirtyLogs`](crate::dirty_logs::DirtyLogs), which changes if something else flushes the log.
+    /// The key in [`DirtyLogs`](crate::flush::dirty_logs::DirtyLogs), which changes if something else flushes the log.
     key: (Lsn, LogId),
     /// The share of the pass, from 0 to 1, after which the log is flushed.
     due: f64,

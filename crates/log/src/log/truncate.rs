@@ -9,7 +9,7 @@
 //! - Damage neither prevents a truncation nor moves it. If it hides the boundary, the segment keeps its bytes. It
 //!   is then neither read nor continued until its repair has removed the later batches.
 //!
-//! **Not here:** removal of files (`retention`, `flush`).
+//! **Not here:** removal of files (`cleanup::retention`, `flush`).
 
 use std::path::Path;
 use std::sync::Arc;
@@ -20,14 +20,14 @@ use chronik_types::{LeaderEpoch, Offset, Purged};
 
 use crate::compaction::state::CompactionState;
 use crate::error::{DiskError, StorageStopped, TruncateError};
+use crate::log::offsets::Offsets;
 use crate::log::{Log, LogState, WrittenLog};
-use crate::offsets::Offsets;
-use crate::open_files::OpenFiles;
-use crate::producer_loader::LoadedProducers;
-use crate::producer_state::ProducerState;
+use crate::producers::loader::LoadedProducers;
+use crate::producers::state::ProducerState;
+use crate::producers::transactions::Transactions;
 use crate::segment::scan::SegmentScan;
 use crate::segment::{Segment, index_entries, path_of};
-use crate::transactions::Transactions;
+use crate::volume::open_files::OpenFiles;
 
 impl Log {
     /// Removes all records from `end` on. A batch that contains `end` and earlier offsets is

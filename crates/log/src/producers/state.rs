@@ -9,9 +9,9 @@ use chronik_types::Offset;
 use crate::append::parse_marker;
 use crate::error::DiskError;
 use crate::log::{Log, LogState, WrittenLog};
-use crate::producer_loader::LoadedProducers;
 use crate::producers::Producers;
-use crate::transactions::Transactions;
+use crate::producers::loader::LoadedProducers;
+use crate::producers::transactions::Transactions;
 use parking_lot::MutexGuard;
 
 /// The producer state of a log.

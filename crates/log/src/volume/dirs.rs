@@ -14,9 +14,9 @@ use chronik_types::internal_topics::METADATA_TOPIC;
 use chronik_types::{PartitionId, TopicId, TopicPartition};
 use parking_lot::Mutex;
 
-use crate::checkpoint;
 use crate::dir_move::{self, PendingMove};
 use crate::error::{DiskError, OpenError};
+use crate::segment::checkpoint;
 
 /// The lock file of a data directory, as in Kafka.
 const LOCK_FILE: &str = ".lock";

@@ -1,6 +1,6 @@
 //! A blocked journal: one log that is not flushed keeps the journal from reusing its oldest file, and all later ones.
 //!
-//! **Not here:** the list of unopened logs (`unopened_logs`), the limits of a blocked journal (`admission`).
+//! **Not here:** the list of unopened logs (`recovery::unopened_logs`), the limits of a blocked journal (`append::admission`).
 
 use std::sync::Arc;
 

@@ -14,12 +14,12 @@ use chronik_env::{DirEntry, Env, OpenMode};
 use chronik_journal::{FlushRecord, JournalRecord, RecoveredLog};
 use chronik_types::{LeaderEpoch, Offset, TopicPartition};
 
-use crate::checkpoint;
-use crate::dirs::partition_of;
 use crate::error::DiskError;
-use crate::leader_epochs::LeaderEpochs;
+use crate::log::leader_epochs::LeaderEpochs;
+use crate::segment::checkpoint;
 use crate::segment::scan::SegmentScan;
 use crate::segment::{PRODUCER_SUFFIXES, parse_file_name, path_of};
+use crate::volume::dirs::partition_of;
 
 /// The flush records of the logs in `data_dirs` whose segments have records that are not in the `logs` of their journal.
 ///

@@ -19,9 +19,9 @@ use chronik_journal::{ReserveError, WriteClass};
 use parking_lot::Mutex;
 
 use crate::error::{FlushError, StorageStopped};
+use crate::flush::files::{FlushFiles, FlushedFiles};
+use crate::flush::speed::FlushSpeed;
 use crate::flush::{FlushExtent, FlushReport};
-use crate::flush_files::{FlushFiles, FlushedFiles};
-use crate::flush_speed::FlushSpeed;
 use crate::log::Log;
 use crate::volume::SharedVolume;
 

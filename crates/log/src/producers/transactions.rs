@@ -5,16 +5,16 @@
 //! - An aborted transaction stays in memory until a flush has written it to the transaction index.
 //!
 //! **Not here:** open transactions (`producers`), the transaction index (`segment::txn_index`),
-//! lookups (`aborted`).
+//! lookups (`read::aborted`).
 
 use std::collections::VecDeque;
 
 use chronik_protocol::batch::{BatchHeader, EndTransactionMarker};
 use chronik_types::{Offset, ProducerId};
 
-use crate::aborted::NewestAborted;
 use crate::mutations;
 use crate::producers::{EndedTransaction, Producers};
+use crate::read::aborted::NewestAborted;
 
 /// An aborted transaction, which read_committed consumers skip.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

@@ -18,7 +18,7 @@
 //!   record covers them.
 //! - Direct writes that run at the same time use different directories.
 //!
-//! **Not here:** writing the files (`flush`, `flush_files`).
+//! **Not here:** writing the files (`flush`, `flush::files`).
 
 use std::collections::VecDeque;
 use std::sync::Arc;
@@ -66,7 +66,7 @@ pub(crate) struct WithheldAppend {
     pub(crate) base: Offset,
     pub(crate) end: Offset,
     pub(crate) reservation: Reservation,
-    /// Set if the append is already acknowledged: the time until which it can wait (`write_caching`).
+    /// Set if the append is already acknowledged: the time until which it can wait (`append::write_caching`).
     pub(crate) due: Option<Monotonic>,
 }
 

@@ -11,9 +11,9 @@ use chronik_types::{LeaderEpoch, Offset, Timestamp};
 
 use crate::error::ReadError;
 use crate::log::Log;
+use crate::log::tail::TailBatch;
 use crate::read::retry_changed;
 use crate::segment::view::SegmentView;
-use crate::tail::TailBatch;
 
 /// A record that a lookup has found.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

@@ -5,7 +5,7 @@
 //!
 //! **Invariant:** a high watermark follows all appends below it in the journal, and precedes later truncations.
 //!
-//! **Not here:** the schedule (`chronik-core`), the replay (`replay`).
+//! **Not here:** the schedule (`chronik-core`), the replay (`recovery::replay`).
 
 use std::sync::atomic::Ordering;
 use std::sync::{Arc, Weak};

@@ -17,13 +17,13 @@ use std::sync::atomic::Ordering;
 
 use chronik_types::Offset;
 
-use crate::cleanup_failures::{Cleanup, Retry};
+use crate::cleanup::failures::{Cleanup, Retry};
 use crate::config::LogConfig;
 use crate::error::{DiskError, ReadError, TruncateError};
 use crate::log::{Log, WrittenLog};
 use crate::mutations;
-use crate::producer_snapshot::{encode, encode_kafka};
 use crate::producers::Producers;
+use crate::producers::snapshot::{encode, encode_kafka};
 use crate::segment::path_of;
 use crate::volume::{SharedVolume, Volume};
 
@@ -387,7 +387,7 @@ impl SharedVolume {
     fn remove_files(&self, dir: &Path, names: &BTreeSet<String>) -> Result<(), DiskError> {
         for name in names {
             let path = dir.join(name);
-            crate::dirs::remove_file(&self.env, &path)?;
+            crate::volume::dirs::remove_file(&self.env, &path)?;
             self.files.forget(&path);
         }
         self.sync_dir(dir)

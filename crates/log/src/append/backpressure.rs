@@ -8,16 +8,16 @@
 //! A heavy producer also waits while its log has a long queue for the disk. Otherwise its whole buffer would arrive in
 //! one burst, and light records would wait behind that on their way to the followers.
 //!
-//! **Not here:** the queues (`admission`), the rate of the disk (`BulkBudget` of `chronik-journal`).
+//! **Not here:** the queues (`append::admission`), the rate of the disk (`BulkBudget` of `chronik-journal`).
 
 use std::time::Duration;
 
 use chronik_journal::WriteClass;
 use chronik_types::Monotonic;
 
-use crate::admission::AppendPermit;
+use crate::append::admission::AppendPermit;
+use crate::append::heavy_topics::Source;
 use crate::error::AdmitError;
-use crate::heavy_topics::Source;
 use crate::log::Log;
 
 /// After this time, a heavy producer waits like any other. Many light topics could otherwise keep it out for good.

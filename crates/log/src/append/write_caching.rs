@@ -15,7 +15,7 @@
 //! - Nothing is acknowledged early before this run has written to the journal: the seal of the last run would hide the loss.
 //! - The first append of a log is journaled. The directory of a deleted log is replaced only after that.
 //!
-//! **Not here:** the withheld appends and their order in the journal (`direct_write`), the consequences of a crash for
+//! **Not here:** the withheld appends and their order in the journal (`append::direct_write`), the consequences of a crash for
 //! elections (`controller`).
 
 use std::collections::{BTreeMap, VecDeque};

@@ -222,7 +222,7 @@ impl Admission {
         QUEUES.iter().any(|class| !state.queue(*class).is_empty())
     }
 
-    /// Whether requests are waiting that have not given way to others (`backpressure`).
+    /// Whether requests are waiting that have not given way to others (`append::backpressure`).
     pub(crate) fn is_exhausted(&self) -> bool {
         let mut state = self.state.lock();
         QUEUES.iter().any(|class| *class != WriteClass::Bulk && !state.queue(*class).is_empty())

@@ -13,11 +13,11 @@ use chronik_types::Offset;
 use crate::append::parse_marker;
 use crate::derived::Suspect;
 use crate::error::DiskError;
-use crate::producer_snapshot;
+use crate::producers::snapshot;
+use crate::producers::transactions::{AbortedTransaction, aborted};
 use crate::producers::{EndedTransaction, Producers};
 use crate::segment::scan::SegmentScan;
 use crate::segment::{Segment, Segments, index_entries, path_of};
-use crate::transactions::{AbortedTransaction, aborted};
 use crate::volume::SharedVolume;
 
 /// The files from which the producer state at an offset can be loaded: snapshots and segments.
@@ -118,7 +118,7 @@ impl ProducerLoader {
 
         let mut is_damaged = false;
         for at in self.snapshots.iter().copied() {
-            let Some(producers) = producer_snapshot::read(&self.shared.env, dir, at)? else {
+            let Some(producers) = snapshot::read(&self.shared.env, dir, at)? else {
                 self.shared.rebuilds.suspect(dir, Suspect::Snapshot(at));
                 is_damaged = true;
                 continue;

@@ -16,9 +16,9 @@ use chronik_protocol::batch::{BatchHeader, placeholder};
 use chronik_types::{LeaderEpoch, Offset, Purged, TopicPartition};
 
 use crate::error::LogError;
-use crate::leader_epochs::LeaderEpochs;
+use crate::log::leader_epochs::LeaderEpochs;
+use crate::log::tail::{Tail, TailBatch};
 use crate::mutations;
-use crate::tail::{Tail, TailBatch};
 
 /// The state of a log after replay.
 #[derive(Debug)]

@@ -4,7 +4,7 @@
 //! durable end offset, because it can advance into records that are not synced yet. Only a truncation or
 //! a reset lowers an offset. Each change asserts this, so callers first check what they have read or received.
 //!
-//! **Not here:** the flushed end offset (`segment`), the last stable offset (`transactions`).
+//! **Not here:** the flushed end offset (`segment`), the last stable offset (`producers::transactions`).
 
 use chronik_types::Offset;
 

@@ -12,10 +12,10 @@ use std::time::Duration;
 use chronik_journal::{LogId, WriteClass};
 use chronik_types::TopicPartition;
 
-use crate::cleanup_failures::Cleanup;
-use crate::dirs::{DELETE_SUFFIX, STRAY_SUFFIX, dir_name};
+use crate::cleanup::failures::Cleanup;
 use crate::error::{DiskError, FlushError, LogError, StorageStopped};
 use crate::log::{Log, LogListener, WrittenLog};
+use crate::volume::dirs::{DELETE_SUFFIX, STRAY_SUFFIX, dir_name};
 use crate::volume::{SharedVolume, Volume, new_state};
 
 /// Deletions continue in the next round after this time, because flushes and cached appends wait for them.
