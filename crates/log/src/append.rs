@@ -276,7 +276,7 @@ impl Log {
         if let Some(producers) = written.producers.loaded_mut() {
             producers.evict_idle(self.shared.options.producers_per_log_max);
         }
-        written.sync_deadlines.keep_unsynced(state.offsets.durable(), base);
+        written.caching.sync_deadlines.keep_unsynced(state.offsets.durable(), base);
         let is_acknowledged = self.acknowledges_unsynced(state);
         let is_cached = is_acknowledged && state.config.write_caching == WriteCaching::All;
         if is_cached {
@@ -288,7 +288,7 @@ impl Log {
         let cached_time = self.shared.options.cached_time.min(state.config.flush_time);
         if is_acknowledged && state.config.has_flush_time() {
             let due = self.shared.env.clock.monotonic().after(cached_time);
-            written.sync_deadlines.push(end, due.after(state.config.flush_time));
+            written.caching.sync_deadlines.push(end, due.after(state.config.flush_time));
         }
         let due = waits.then(|| self.shared.env.clock.monotonic().after(cached_time));
         if withholds || waits {

@@ -146,7 +146,8 @@ impl Log {
     /// Locks the files of the log, so that those of the segments in `view` can be replaced.
     fn lock_viewed_files(&self, view: &SegmentView) -> Result<FileGuard<'_>, ReadError> {
         let files = self.lock_files();
-        let may_write = self.if_unchanged(view, |written| written.truncation_is_durable())?;
+        let may_write =
+            self.if_unchanged(view, |written| written.tickets.truncation_is_durable())?;
         if !may_write || self.shared.is_stopped() {
             return Err(ReadError::Changed);
         }

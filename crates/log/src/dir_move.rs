@@ -192,7 +192,7 @@ impl SharedVolume {
 impl Log {
     /// Whether the log is being copied to another data directory.
     pub(crate) fn is_moving(&self) -> bool {
-        self.lock().written.as_ref().is_some_and(|written| written.copies.strong_count() > 0)
+        self.lock().written.as_ref().is_some_and(|written| written.moving.copies.strong_count() > 0)
     }
 }
 

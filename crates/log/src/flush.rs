@@ -351,19 +351,18 @@ impl SharedVolume {
         let clean = written.segments.stale.is_empty()
             && !written.segments.truncated_unsynced
             && !uncommitted;
-        let is_idle = written.is_all_durable() && written.withheld.is_empty() && clean && !*closed;
+        let is_idle =
+            written.tickets.are_all_durable() && written.withheld.is_empty() && clean && !*closed;
         let is_small = bytes < small_bytes && bytes <= bytes_max && bytes > 0;
         if !is_idle || !is_small {
             return None;
         }
-        let records = written.state_records(self, offsets, epochs, written.durable_lsn);
+        let records = written.state_records(self, offsets, epochs, written.lsns.durable);
         let ticket = self.submit_records(log.class, written, records).ok()?;
-        written.unpinned_tickets.push(ticket);
-        written.flush_ticket = ticket;
-        written.copy_ticket = ticket;
+        written.tickets.on_copy(ticket);
         written.compaction.journaled =
             (written.compaction.purged, written.compaction.compacted_end);
-        if let Some(oldest) = written.oldest_unflushed.take() {
+        if let Some(oldest) = written.lsns.oldest_unflushed.take() {
             self.dirty.remove(oldest, written.id);
         }
         drop(state);
@@ -399,8 +398,8 @@ impl Log {
         let mut state = self.lock();
         let LogState { offsets, epochs, written, config, closed, .. } = &mut *state;
         let written = written.as_mut().filter(|_| volume.owns(self))?;
-        written.frozen_for.take_if(|target| target.is_offline());
-        if written.frozen_for.is_some() {
+        written.moving.frozen_for.take_if(|target| target.is_offline());
+        if written.moving.frozen_for.is_some() {
             volume.journal_withheld(self.class, written);
             return None;
         }
@@ -412,21 +411,22 @@ impl Log {
             FlushExtent::Withheld | FlushExtent::Cached => !written.withheld.is_empty(),
         };
         let is_direct = includes_withheld
-            && (written.is_all_durable() || mutations::write_directly_before_the_journal());
+            && (written.tickets.are_all_durable()
+                || mutations::write_directly_before_the_journal());
         if includes_withheld && has_large_cache && !is_direct {
             // A flush of only the durable records would send the cached ones to the journal.
             return None;
         }
-        let is_flushed = written.oldest_unflushed.is_none()
+        let is_flushed = written.lsns.oldest_unflushed.is_none()
             && !is_direct
             && written.segments.stale.is_empty()
             && written.compaction.is_journaled()
             && !closes_segment;
-        let is_copied = written.durable_ticket >= written.copy_ticket;
-        if *closed || is_flushed || !written.truncation_is_durable() || !is_copied {
+        let is_copied = written.tickets.copy_is_durable();
+        if *closed || is_flushed || !written.tickets.truncation_is_durable() || !is_copied {
             return None;
         }
-        written.oldest_after_plan = None;
+        written.lsns.oldest_after_plan = None;
         let from = written.segments.end();
         let end = if is_direct { offsets.end() } else { offsets.durable().max(from) };
         if mutations::forget_aborted_before_flush() {
@@ -453,7 +453,7 @@ impl Log {
         // the end depends on them.
         let known_at_end = written.segments.producers_known_at(end);
         let skipped = end <= offsets.start()
-            && written.start_is_durable()
+            && written.tickets.start_is_durable()
             && producers.is_none()
             && known_at_end;
         if skipped {
@@ -480,7 +480,7 @@ impl Log {
             is_cached: written.withheld.due().is_some(),
             withheld: is_direct.then_some(written.withheld.journaled),
             flush_record: FlushRecord {
-                lsn: written.durable_lsn,
+                lsn: written.lsns.durable,
                 start: offsets.start().min(end),
                 end,
                 epochs: epochs.up_to(end),
@@ -528,8 +528,7 @@ impl Log {
         };
         let records = vec![JournalRecord::Flushed(flush_record)];
         let ticket = self.shared.submit(reservation, self.class, written, records);
-        written.unpinned_tickets.push(ticket);
-        written.flush_ticket = ticket;
+        written.tickets.on_flush(ticket);
         if plan.withheld.is_some() {
             written.withheld.written(plan.end, plan.bytes, ticket);
         }
@@ -573,11 +572,11 @@ impl Log {
         let is_cached = self.partition != TopicPartition::METADATA;
         let start = offsets.start().min(plan.end);
         written.tail.drop_below(if is_cached { start } else { start.max(plan.from) });
-        if let Some(oldest) = written.oldest_unflushed.take() {
+        if let Some(oldest) = written.lsns.oldest_unflushed.take() {
             self.shared.dirty.remove(oldest, written.id);
         }
-        written.oldest_unflushed = written.oldest_after_plan;
-        if let Some(oldest) = written.oldest_unflushed {
+        written.lsns.oldest_unflushed = written.lsns.oldest_after_plan;
+        if let Some(oldest) = written.lsns.oldest_unflushed {
             self.shared.dirty.insert(oldest, written.id, self);
         }
         let end = plan.end;

@@ -16,34 +16,28 @@ pub(crate) mod leader_epochs;
 pub(crate) mod offsets;
 pub(crate) mod size;
 pub(crate) mod tail;
+pub(crate) mod tickets;
 pub(crate) mod truncate;
+mod written;
 
-use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
-use std::sync::{Arc, Weak};
+use std::sync::Arc;
+use std::sync::atomic::AtomicBool;
 
-use chronik_journal::{DurableRecord, JournalRecord, LogId, Lsn, WriteClass};
+use chronik_journal::{DurableRecord, JournalRecord, WriteClass};
 use chronik_types::{LeaderEpoch, Offset, Purged, Timestamp, TopicPartition};
 use parking_lot::{Condvar, Mutex, MutexGuard};
 
-use crate::append::admission::MemoryReservation;
-use crate::append::direct_write::WithheldAppends;
-use crate::append::write_caching::SyncDeadlines;
+pub(crate) use self::written::WrittenLog;
 use crate::append::write_caching::WriteCaching;
 use crate::cleanup::failures::Cleanup;
-use crate::compaction::state::CompactionState;
 use crate::config::LogConfig;
-use crate::damage::StablePrefix;
 use crate::error::{AppendError, DiskError};
 use crate::log::current_volume::CurrentVolume;
 use crate::log::leader_epochs::LeaderEpochs;
 use crate::log::offsets::Offsets;
-use crate::log::tail::Tail;
 use crate::mutations;
-use crate::producers::state::ProducerState;
-use crate::producers::transactions::Transactions;
 use crate::producers::verification::Verifications;
 use crate::producers::{ProducerSummary, Producers};
-use crate::segment::Segments;
 use crate::volume::{SharedVolume, Volume};
 
 /// Receives changes of the durable end offset and the log start offset of a log.
@@ -138,131 +132,6 @@ pub(crate) struct LogState {
     pub(crate) reader_position: Offset,
     /// `None` until the first record is journaled.
     pub(crate) written: Option<Box<WrittenLog>>,
-}
-
-/// The additional state of a log that has been written.
-pub(crate) struct WrittenLog {
-    pub(crate) id: LogId,
-    /// `DROP` has been submitted, so the journal forgets `id`.
-    pub(crate) is_dropped: bool,
-    pub(crate) tail: Tail,
-    /// Memory reservation for the unflushed part of the tail.
-    pub(crate) memory: MemoryReservation,
-    pub(crate) producers: ProducerState,
-    pub(crate) transactions: Transactions,
-    /// The segments, which contain everything in `[start, segments.end())`.
-    pub(crate) segments: Segments,
-    pub(crate) compaction: CompactionState,
-    /// LSN of the last durable record of this log.
-    pub(crate) durable_lsn: Lsn,
-    /// Ticket of the last durable submission.
-    pub(crate) durable_ticket: u64,
-    /// Ticket of the last submission.
-    pub(crate) submitted_ticket: u64,
-    /// LSN of the first durable record that no flush covers. The journal keeps its file.
-    pub(crate) oldest_unflushed: Option<Lsn>,
-    /// LSN of the first record that became durable after the running flush was planned.
-    pub(crate) oldest_after_plan: Option<Lsn>,
-    /// Ticket of the last truncation or reset. Files are changed only when it is durable, and
-    /// earlier appends do not advance the durable end offset.
-    pub(crate) truncate_ticket: u64,
-    /// The log end offset directly after the last truncation or reset.
-    pub(crate) truncate_end: Offset,
-    /// The last reset is not durable yet. After a crash, the log would have the state before the
-    /// reset, so it has no durable end offset.
-    pub(crate) reset_pending: bool,
-    /// Ticket of the last `START_OFFSET`. Segments below the start are removed when it is durable.
-    pub(crate) start_ticket: u64,
-    /// Ticket of the last copy within the journal. Until it is durable, the LSN of the copied records is
-    /// unknown, so a flush cannot cover them.
-    pub(crate) copy_ticket: u64,
-    /// Ticket of the last `FLUSHED`. Files that the flush made obsolete are removed when it is
-    /// durable.
-    pub(crate) flush_ticket: u64,
-    /// Tickets of submissions that are not durable yet and do not require a flush.
-    pub(crate) unpinned_tickets: Vec<u64>,
-    pub(crate) withheld: WithheldAppends,
-    /// Whether the last append, or a withheld one, was one of a heavy topic (`append::heavy_topics`).
-    pub(crate) is_heavy: bool,
-    /// Whether [`CachedLogs`](crate::append::write_caching::CachedLogs) has this log.
-    pub(crate) is_in_cached_logs: bool,
-    pub(crate) sync_deadlines: SyncDeadlines,
-    /// Bytes that were flushed since the last producer snapshot.
-    pub(crate) flushed_after_snapshot: usize,
-    /// Incremented by each change that invalidates file positions. Readers and a running flush
-    /// discard their results if it has changed.
-    pub(crate) generation: Arc<AtomicU64>,
-    /// The generation in which damage has prevented the load of the last segment, which reads then do not repeat.
-    pub(crate) active_damaged_in: Option<u64>,
-    /// Set by the last read of stable records that damage has hindered.
-    pub(crate) stable_prefix: Option<Arc<StablePrefix>>,
-    /// The increments of `generation` that only removed whole segments, which a move to another directory survives.
-    pub(crate) removals: u64,
-    /// Shared with a [`DirMove`](crate::DirMove) that has begun to copy.
-    pub(crate) copies: Weak<()>,
-    /// Set while the last part of the files is copied to this volume: flushes skip the log until it is offline.
-    /// Each change of the files removes it.
-    pub(crate) frozen_for: Option<Volume>,
-    /// While the journal of another volume still has this log: its durable records, which do not count yet.
-    pub(crate) deferred: Option<Vec<DurableRecord>>,
-}
-
-impl WrittenLog {
-    pub(crate) fn new(id: LogId, memory: MemoryReservation, start: Offset) -> Self {
-        Self {
-            id,
-            is_dropped: false,
-            tail: Tail::default(),
-            memory,
-            producers: ProducerState::default(),
-            transactions: Transactions::default(),
-            segments: Segments::empty(start),
-            compaction: CompactionState::default(),
-            durable_lsn: Lsn::ZERO,
-            durable_ticket: 0,
-            submitted_ticket: 0,
-            oldest_unflushed: None,
-            oldest_after_plan: None,
-            truncate_ticket: 0,
-            truncate_end: start,
-            reset_pending: false,
-            start_ticket: 0,
-            copy_ticket: 0,
-            flush_ticket: 0,
-            unpinned_tickets: Vec::new(),
-            withheld: WithheldAppends::default(),
-            is_heavy: false,
-            is_in_cached_logs: false,
-            sync_deadlines: SyncDeadlines::default(),
-            flushed_after_snapshot: 0,
-            generation: Arc::new(AtomicU64::new(0)),
-            active_damaged_in: None,
-            stable_prefix: None,
-            removals: 0,
-            copies: Weak::new(),
-            frozen_for: None,
-            deferred: None,
-        }
-    }
-
-    /// Whether all submissions are durable.
-    pub(crate) fn is_all_durable(&self) -> bool {
-        self.durable_ticket >= self.submitted_ticket
-    }
-
-    /// Whether the last truncation or reset is durable.
-    pub(crate) fn truncation_is_durable(&self) -> bool {
-        self.durable_ticket >= self.truncate_ticket
-    }
-
-    /// Whether the last change of the log start offset is durable.
-    pub(crate) fn start_is_durable(&self) -> bool {
-        self.durable_ticket >= self.start_ticket
-    }
-
-    pub(crate) fn bump_generation(&self) {
-        self.generation.fetch_add(1, Ordering::AcqRel);
-    }
 }
 
 impl LogState {
@@ -399,8 +268,10 @@ impl Log {
     /// If the producer state cannot be read.
     pub fn last_stable_offset(&self) -> Result<Offset, DiskError> {
         let state = self.lock_with_producers()?;
-        // Always known here, because the producer state is in memory.
-        Ok(state.last_stable().unwrap_or(state.offsets.start()))
+        let Some(last_stable) = state.last_stable() else {
+            unreachable!("the producer state of {} is in memory", self.partition)
+        };
+        Ok(last_stable)
     }
 
     /// The latest leader epoch of the log, with or without a record; [`LeaderEpoch::NONE`] if there
@@ -415,7 +286,7 @@ impl Log {
     pub fn position(&self) -> LogPosition {
         let state = self.lock();
         let written = state.written.as_ref();
-        let unsynced = written.is_some_and(|written| written.reset_pending);
+        let unsynced = written.is_some_and(|written| written.tickets.is_reset_pending());
         LogPosition {
             start: state.offsets.start(),
             end: state.offsets.end(),
@@ -560,7 +431,8 @@ impl Log {
         if !volume.owns(self) {
             return None;
         }
-        if let Some(deferred) = state.written.as_mut().and_then(|written| written.deferred.as_mut())
+        if let Some(deferred) =
+            state.written.as_mut().and_then(|written| written.moving.deferred.as_mut())
         {
             deferred.extend(records);
             return None;
@@ -589,34 +461,31 @@ impl Log {
         let (end, closed) = (offsets.end(), *closed);
         let written = written.as_mut()?;
         let written_directly = written.withheld.durable_with(completed.ticket);
-        written.durable_lsn = written.durable_lsn.max(completed.lsn);
-        written.durable_ticket = written.durable_ticket.max(completed.ticket);
-        written.unpinned_tickets.retain(|ticket| *ticket >= completed.ticket);
-        let is_unpinned = written.unpinned_tickets.contains(&completed.ticket);
+        written.lsns.durable = written.lsns.durable.max(completed.lsn);
+        let requires_flush =
+            written.tickets.on_durable(completed.ticket) || completed.end.is_some();
+
         if closed {
             // The `DROP` record may be durable now. A flush round then removes the files.
             self.shared.request_flush();
             return None;
         }
-        if completed.end.is_some() || !is_unpinned {
-            if written.oldest_after_plan.is_none() {
-                written.oldest_after_plan = Some(completed.lsn);
+
+        if requires_flush {
+            if written.lsns.oldest_after_plan.is_none() {
+                written.lsns.oldest_after_plan = Some(completed.lsn);
             }
-            if written.oldest_unflushed.is_none() {
-                written.oldest_unflushed = Some(completed.lsn);
+            if written.lsns.oldest_unflushed.is_none() {
+                written.lsns.oldest_unflushed = Some(completed.lsn);
                 self.shared.dirty.insert(completed.lsn, written.id, self);
             }
         } else if written_directly.is_none() {
             return None;
         }
-        // A pending truncation can remove earlier appends, so they do not advance the offset. When
-        // the truncation is durable, all remaining records are durable too.
-        let durable = match completed.ticket.cmp(&written.truncate_ticket) {
-            std::cmp::Ordering::Less => return None,
-            std::cmp::Ordering::Equal => written.truncate_end,
-            std::cmp::Ordering::Greater => completed.end.or(written_directly)?.min(end),
-        };
-        let completes_reset = std::mem::take(&mut written.reset_pending);
+
+        let appended = completed.end.or(written_directly).map(|appended| appended.min(end));
+        let durable = written.tickets.durable_end(completed.ticket, appended)?;
+        let completes_reset = written.tickets.complete_reset();
         if durable < state.offsets.durable()
             || (durable == state.offsets.durable() && !completes_reset)
         {

@@ -98,8 +98,8 @@ pub(crate) fn recover(
     written.tail = replayed.tail;
     written.segments = segments;
     written.compaction = CompactionState::recovered(replayed.purged, replayed.compacted_end);
-    written.durable_lsn = replayed.lsn;
-    written.oldest_unflushed = recovered.records.first().map(|(lsn, _)| *lsn);
+    written.lsns.durable = replayed.lsn;
+    written.lsns.oldest_unflushed = recovered.records.first().map(|(lsn, _)| *lsn);
     written.rebuild_producers(replayed.end, shared.env.clock.wall().0);
     Ok(LogState {
         config,

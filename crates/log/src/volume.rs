@@ -61,7 +61,7 @@ use crate::log::{Log, LogListener, LogState, WrittenLog};
 use crate::producers::verification::Verifications;
 use crate::read::cache::BatchCache;
 use crate::recovery;
-use crate::volume::completions::{self, JournalCompletions};
+use crate::volume::completions::JournalCompletions;
 use crate::volume::deletion::Deletion;
 use crate::volume::dirs::LogDirs;
 use crate::volume::file_locks::FileLocks;
@@ -327,9 +327,10 @@ impl SharedVolume {
         records: Vec<JournalRecord>,
     ) -> u64 {
         if !written.is_dropped {
-            written.submitted_ticket = self.journal.submit(reservation, class, written.id, records);
+            let ticket = self.journal.submit(reservation, class, written.id, records);
+            written.tickets.on_submitted(ticket);
         }
-        written.submitted_ticket
+        written.tickets.submitted()
     }
 
     /// Requests a flush round if memory or the journal is filling up, or if an append waits for
@@ -476,7 +477,7 @@ impl Volume {
             }
         };
 
-        let oldest = state.written.as_ref().and_then(|written| written.oldest_unflushed);
+        let oldest = state.written.as_ref().and_then(|written| written.lsns.oldest_unflushed);
         let log = Log::new(self.clone(), partition, topic_name.into(), class, listener, state);
         let log = Arc::new(log);
         let mut registry = shared.registry.write();

@@ -272,7 +272,7 @@ impl Log {
         written.withheld.appends.push_back(append);
         if written.withheld.are_cached() {
             self.schedule_cached(written, written.withheld_bytes(end));
-        } else if written.is_all_durable() {
+        } else if written.tickets.are_all_durable() {
             self.shared.direct_writes.push(self);
         }
     }
@@ -325,7 +325,7 @@ impl Log {
         if written.withheld.are_cached() {
             return self.schedule_cached(written, bytes);
         }
-        if !written.is_all_durable() && !mutations::write_directly_before_the_journal() {
+        if !written.tickets.are_all_durable() && !mutations::write_directly_before_the_journal() {
             return;
         }
         if bytes < written.withheld.bytes_min(self.shared.direct_write_bytes()) {

@@ -211,7 +211,7 @@ impl Log {
 
         state.written.as_ref().is_some_and(|written| {
             // During a change of the volume it can be unknown for long which journal keeps the log.
-            written.deferred.is_none()
+            written.moving.deferred.is_none()
                 && self.shared.has_durable_group()
                 && !self.misses_flush_time(written)
                 && written
@@ -226,7 +226,7 @@ impl Log {
     /// Whether a busy disk has delayed a due append by more than the `flush.ms` of its topic. The next append then
     /// waits for the disk, which gives the log precedence over other cached ones.
     fn misses_flush_time(&self, written: &WrittenLog) -> bool {
-        let oldest = written.sync_deadlines.0.front();
+        let oldest = written.caching.sync_deadlines.0.front();
         oldest.is_some_and(|oldest| self.shared.env.clock.monotonic() > oldest.time)
     }
 
@@ -234,13 +234,13 @@ impl Log {
     /// also requests a direct write at once.
     pub(crate) fn schedule_cached(self: &Arc<Self>, written: &mut WrittenLog, bytes: usize) {
         let shared = &self.shared;
-        if bytes >= shared.early_write_bytes() && written.is_all_durable() {
+        if bytes >= shared.early_write_bytes() && written.tickets.are_all_durable() {
             shared.direct_writes.push_cached(self);
         }
 
         // The log is listed when its previous write is durable. Until then, a flush round could do nothing for it.
         let awaits_previous_write =
-            bytes >= shared.cached_write_bytes_min() && !written.is_all_durable();
+            bytes >= shared.cached_write_bytes_min() && !written.tickets.are_all_durable();
         if !awaits_previous_write {
             self.list_as_cached(written);
         }
@@ -250,10 +250,10 @@ impl Log {
     fn list_as_cached(self: &Arc<Self>, written: &mut WrittenLog) {
         let shared = &self.shared;
         let Some(due) = written.withheld.due() else { return };
-        if written.is_in_cached_logs {
+        if written.caching.is_listed {
             return;
         }
-        written.is_in_cached_logs = true;
+        written.caching.is_listed = true;
         let mut logs = shared.cached.0.lock();
         logs.insert((due, written.id), Arc::clone(self));
         if logs.keys().next() == Some(&(due, written.id)) {
@@ -268,7 +268,7 @@ impl Log {
         let mut state = self.lock();
         let end = state.offsets.end();
         let written = state.written.as_mut()?;
-        written.is_in_cached_logs = false;
+        written.caching.is_listed = false;
         if written.withheld.due()? > until {
             self.list_as_cached(written);
             return None;
@@ -294,7 +294,7 @@ impl Log {
         }
 
         // The completion of the previous write lists the log again, or has just done so.
-        let is_retried = !written.is_all_durable() || written.is_in_cached_logs;
+        let is_retried = !written.tickets.are_all_durable() || written.caching.is_listed;
         if !(is_retried && self.shared.has_large_cache(written, end)) {
             self.shared.journal_withheld(self.class, written);
         }

@@ -264,7 +264,7 @@ impl Log {
             let known = written.segments.producers_known_at(first_kept);
             if known && written.segments.drop_below(start) {
                 written.bump_generation();
-                written.removals += 1;
+                written.moving.removals += 1;
             }
             let removed = before - written.segments.list().len();
             let stale = written.removable_files();
@@ -354,9 +354,9 @@ impl WrittenLog {
     /// durable.
     pub(crate) fn may_remove(&self) -> bool {
         let start_is_durable =
-            self.start_is_durable() || mutations::unlink_before_start_is_durable();
-        let flush_is_durable = self.durable_ticket >= self.flush_ticket;
-        start_is_durable && flush_is_durable && self.truncation_is_durable()
+            self.tickets.start_is_durable() || mutations::unlink_before_start_is_durable();
+        let flush_is_durable = self.tickets.flush_is_durable();
+        start_is_durable && flush_is_durable && self.tickets.truncation_is_durable()
     }
 
     /// The files to remove now. The caller has checked that truncations are durable.

@@ -115,7 +115,7 @@ impl Log {
 impl WrittenLog {
     /// Whether the last flush and truncation are durable.
     fn is_stable(&self) -> bool {
-        self.durable_ticket >= self.flush_ticket && self.truncation_is_durable()
+        self.tickets.flush_is_durable() && self.tickets.truncation_is_durable()
     }
 }
 

@@ -245,7 +245,7 @@ impl Candidate {
             compaction.purged.end = compaction.purged.end.max(end);
             let (journaled, _) = compaction.journaled;
             if journaled.end >= end {
-                return Ok(written.durable_ticket >= written.flush_ticket);
+                return Ok(written.tickets.flush_is_durable());
             }
         }
         self.journal()?;

@@ -147,7 +147,7 @@ impl SegmentCheck {
             let mut state = log.lock();
             state.unflushable_segment.take_if(|segment| *segment == base);
             if let Some(written) = state.written.as_mut().filter(|_| self.is_active) {
-                written.active_damaged_in = None;
+                written.damage.of_active_in = None;
             }
         }
         Ok(std::mem::take(&mut self.damage))

@@ -44,7 +44,7 @@ impl Log {
     /// The prefix that an earlier read has found, if it contains `offset`.
     pub(crate) fn stable_prefix_with(&self, offset: Offset) -> Option<Arc<StablePrefix>> {
         let state = self.lock();
-        let prefix = state.written.as_ref()?.stable_prefix.as_ref()?;
+        let prefix = state.written.as_ref()?.damage.stable_prefix.as_ref()?;
         (offset < prefix.end(&state)?).then(|| Arc::clone(prefix))
     }
 
@@ -56,7 +56,7 @@ impl Log {
         let Some(written) = &state.written else { return Ok(()) };
         let is_same =
             |known: &Arc<StablePrefix>| known.generation == generation && known.segment == segment;
-        if written.stable_prefix.as_ref().is_some_and(is_same) {
+        if written.damage.stable_prefix.as_ref().is_some_and(is_same) {
             return Ok(());
         }
 
@@ -77,7 +77,7 @@ impl Log {
             aborted: loaded.aborted,
         };
         if let Some(written) = &mut self.lock().written {
-            written.stable_prefix = Some(Arc::new(prefix));
+            written.damage.stable_prefix = Some(Arc::new(prefix));
         }
         Ok(())
     }

@@ -186,7 +186,7 @@ impl DirMove {
             self.copied.clear();
         }
         if let Some(written) = &mut self.log.lock().written {
-            written.copies = Arc::downgrade(&self.copying);
+            written.moving.copies = Arc::downgrade(&self.copying);
         }
     }
 
@@ -207,7 +207,7 @@ impl DirMove {
     /// A number that changes when bytes of segments are replaced, but not when whole segments are removed.
     fn version(&self, written: &WrittenLog) -> u64 {
         // The rebuild of an index changes no generation. Rebuilds are rare, so those of all logs count.
-        written.generation.load(Ordering::Acquire) - written.removals
+        written.generation.load(Ordering::Acquire) - written.moving.removals
             + self.log.shared.rebuilds.rebuilt_files()
     }
 
@@ -372,7 +372,7 @@ impl DirMove {
         let written = state.written.as_deref();
         let with_dir = written.filter(|written| written.segments.dir.is_some());
         !state.closed
-            && written.is_none_or(|written| written.frozen_for.is_some())
+            && written.is_none_or(|written| written.moving.frozen_for.is_some())
             && with_dir.map(|written| self.version(written)) == version
     }
 

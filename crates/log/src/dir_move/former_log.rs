@@ -52,7 +52,7 @@ impl FormerLog {
         let log = &self.stand_in;
         let mut state = self.stand_in.lock();
         let written = state.written.as_mut().ok_or(StorageStopped)?;
-        if written.is_dropped && written.is_all_durable() {
+        if written.is_dropped && written.tickets.are_all_durable() {
             return Ok(true);
         }
         if log.shared.is_stopped() {
@@ -87,7 +87,7 @@ impl FormerLog {
             return Ok(true);
         }
 
-        if written.submitted_ticket == 0 {
+        if written.tickets.submitted() == 0 {
             // This record has no effect, but provides an LSN above all records of the log. If the journal has no
             // space, the next call tries again.
             _ = source.submit_record(
@@ -97,12 +97,12 @@ impl FormerLog {
             );
             return Ok(false);
         }
-        if !written.is_all_durable() {
+        if !written.tickets.are_all_durable() {
             return Ok(false);
         }
 
         let id = written.id;
-        let lsn = written.durable_lsn;
+        let lsn = written.lsns.durable;
         drop(state);
         self.recover_at(id, lsn);
         Ok(true)
@@ -129,7 +129,7 @@ impl FormerLog {
         match recovery::recover(source, id, &recovered, &former.topic, config) {
             Ok(mut restored) => {
                 if let Some(written) = &mut restored.written {
-                    written.oldest_unflushed = Some(lsn);
+                    written.lsns.oldest_unflushed = Some(lsn);
                 }
                 *former.lock() = restored;
                 source.dirty.insert(lsn, id, former);

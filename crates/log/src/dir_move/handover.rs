@@ -21,7 +21,7 @@ use super::former_log::FormerLog;
 use super::{DirMoveError, DirMoveStep};
 use crate::append::direct_write::WithheldAppends;
 use crate::error::StorageStopped;
-use crate::log::{Log, LogState, WrittenLog};
+use crate::log::{Log, LogState};
 use crate::mutations;
 use crate::storage::Storage;
 use crate::volume::{EPOCH_ENTRY_BYTES_MAX, SharedVolume, Volume};
@@ -36,7 +36,7 @@ pub(super) struct Handover {
 }
 
 /// Keeps the files of a log unchanged, without a lock: flushes skip it, and no compaction or repair begins. Other
-/// changes end [`WrittenLog::frozen_for`].
+/// changes end `frozen_for` of the log.
 pub(super) struct Frozen<'l> {
     log: &'l Log,
     source: Arc<SharedVolume>,
@@ -53,7 +53,7 @@ impl<'l> Frozen<'l> {
         if !source.compactions.exclude(written.id) {
             return None;
         }
-        written.frozen_for = Some(target.clone());
+        written.moving.frozen_for = Some(target.clone());
         Some(Self { log, source, id: Some(written.id) })
     }
 }
@@ -61,7 +61,7 @@ impl<'l> Frozen<'l> {
 impl Drop for Frozen<'_> {
     fn drop(&mut self) {
         if let Some(written) = &mut self.log.lock().written {
-            written.frozen_for = None;
+            written.moving.frozen_for = None;
         }
         if let Some(id) = self.id {
             self.source.compactions.ended(id);
@@ -145,7 +145,7 @@ impl Handover {
         // The source can drop the log as soon as one record is durable in the target, because the first group there
         // has the whole state.
         let is_adopted = self.log.lock().written.as_ref().is_some_and(|written| {
-            written.deferred.as_ref().is_none_or(|deferred| !deferred.is_empty())
+            written.moving.deferred.as_ref().is_none_or(|deferred| !deferred.is_empty())
         });
         if !is_adopted && !mutations::release_before_adoption() {
             return Ok(DirMoveStep::JournalPending);
@@ -168,7 +168,7 @@ impl Handover {
     /// Reports the records that only the target has as durable. No start can choose the log in the source any more.
     fn report_deferred(&self) {
         let mut state = self.log.lock();
-        let deferred = state.written.as_mut().and_then(|written| written.deferred.take());
+        let deferred = state.written.as_mut().and_then(|written| written.moving.deferred.take());
         let durable = self.log.apply_durable(&mut state, &deferred.unwrap_or_default());
         drop(state);
 
@@ -207,7 +207,7 @@ fn adopt(
     // Cached appends are acknowledged already. The source journals them, because the target can hang.
     source.journal_withheld(log.class, written);
     let former = FormerLog::new(log, written.id, written.segments.dir.take(), records.clone());
-    if let Some(oldest) = written.oldest_unflushed.take() {
+    if let Some(oldest) = written.lsns.oldest_unflushed.take() {
         source.dirty.remove(oldest, written.id);
     }
 
@@ -217,29 +217,18 @@ fn adopt(
     written.segments.dir = dir.map(Arc::from);
     written.bump_generation();
 
-    let needs_no_flush = records.len() == 1;
+    let needs_flush = records.len() > 1;
     let ticket = target.submit(reservation, log.class, written, records);
-    reset_tickets(written, ticket);
-    written.unpinned_tickets = if needs_no_flush { vec![ticket] } else { Vec::new() };
+    written.tickets.on_handover(ticket, needs_flush);
+    written.lsns.durable = Lsn::ZERO;
+    written.lsns.oldest_after_plan = None;
     written.withheld = WithheldAppends::default();
     written.withheld.written(flushed_end, 0, ticket);
-    written.is_in_cached_logs = false;
+    written.caching.is_listed = false;
 
     let compaction = &mut written.compaction;
     compaction.journaled = (compaction.purged, compaction.compacted_end);
     compaction.is_scheduled = false;
-    written.deferred = Some(Vec::new());
+    written.moving.deferred = Some(Vec::new());
     Some(former)
-}
-
-/// Forgets the LSNs and tickets of the source, which mean nothing in another journal. `ticket` is that of the
-/// submission with the whole state.
-fn reset_tickets(written: &mut WrittenLog, ticket: u64) {
-    written.durable_lsn = Lsn::ZERO;
-    written.durable_ticket = 0;
-    written.oldest_after_plan = None;
-    written.start_ticket = ticket;
-    written.copy_ticket = ticket;
-    written.flush_ticket = ticket;
-    written.truncate_ticket = 0;
 }

@@ -113,10 +113,7 @@ impl Log {
         let ticket = shared
             .submit_record(self.class, written, record)
             .map_err(TruncateError::NoJournalSpace)?;
-        written.truncate_ticket = ticket;
-        written.truncate_end = start;
-        written.reset_pending = true;
-        written.start_ticket = ticket;
+        written.tickets.on_reset(ticket, start);
         written.bump_generation();
         written.tail.clear();
         written.memory.resize(0);
@@ -169,7 +166,7 @@ impl Log {
             .shared
             .submit_record(self.class, written, record)
             .map_err(TruncateError::NoJournalSpace)?;
-        written.start_ticket = ticket;
+        written.tickets.on_start(ticket);
         let flushed_end = written.segments.end();
         written.tail.drop_below(start.min(flushed_end));
         state.offsets.advance_start(start);
@@ -240,8 +237,7 @@ impl Log {
             .shared
             .submit_record(self.class, written, record)
             .map_err(TruncateError::NoJournalSpace)?;
-        written.truncate_ticket = ticket;
-        written.truncate_end = end;
+        written.tickets.on_truncation(ticket, end);
         written.bump_generation();
         let unflushed_from = written.segments.end().max(end);
         let freed = written.tail.charge(unflushed_from, old_end);

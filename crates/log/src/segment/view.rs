@@ -100,7 +100,7 @@ impl Log {
                 Some(active) => {
                     ((active.index_entries, active.time_entries), Some(active.max_timestamp))
                 }
-                None if written.active_damaged_in == Some(view_generation) => (ALL_ENTRIES, None),
+                None if written.damage.of_active_in == Some(view_generation) => (ALL_ENTRIES, None),
                 None => {
                     drop(state);
                     self.load_active(&dir, &last, end, view_generation)?;
@@ -199,7 +199,7 @@ impl Log {
         match loaded {
             Ok(active) => written.segments.active = Some(Box::new(active)),
             Err(error) if error.damaged_segment().is_some() => {
-                written.active_damaged_in = Some(view_generation);
+                written.damage.of_active_in = Some(view_generation);
                 self.suspect(&error);
             }
             Err(error) => return Err(error),

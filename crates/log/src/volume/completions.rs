@@ -125,7 +125,7 @@ impl Volume {
         let shared = &self.shared;
         let logs: Vec<_> = shared.registry.read().by_id.values().map(Arc::clone).collect();
         for log in logs {
-            let Some(ticket) = log.lock().written.as_ref().map(|it| it.submitted_ticket) else {
+            let Some(ticket) = log.lock().written.as_ref().map(|it| it.tickets.submitted()) else {
                 continue;
             };
             loop {
@@ -134,7 +134,7 @@ impl Volume {
                     return Err(StorageStopped);
                 }
                 let is_durable =
-                    log.lock().written.as_ref().is_none_or(|it| it.durable_ticket >= ticket);
+                    log.lock().written.as_ref().is_none_or(|it| it.tickets.is_durable(ticket));
                 if is_durable || !shared.owns(&log) {
                     break;
                 }

@@ -53,7 +53,7 @@ impl Deletion {
         match self {
             Self::DropPending { log, ticket, .. } => {
                 let state = log.lock();
-                state.written.as_ref().is_none_or(|written| written.durable_ticket >= *ticket)
+                state.written.as_ref().is_none_or(|written| written.tickets.is_durable(*ticket))
             }
             Self::Rename(_) | Self::Unlink(_) => true,
         }
@@ -112,7 +112,7 @@ impl Volume {
         let id = written.id;
         let ticket = shared.submit_drop(log.class, written).map_err(LogError::NoJournalSpace)?;
         let dir = written.segments.dir.clone();
-        if let Some(oldest) = written.oldest_unflushed.take() {
+        if let Some(oldest) = written.lsns.oldest_unflushed.take() {
             shared.dirty.remove(oldest, id);
         }
         written.bump_generation();
@@ -162,7 +162,7 @@ impl Volume {
             return Ok(());
         };
         let id = written.id;
-        if let Some(oldest) = written.oldest_unflushed.take() {
+        if let Some(oldest) = written.lsns.oldest_unflushed.take() {
             shared.dirty.remove(oldest, id);
         }
         if let Some(dir) = &written.segments.dir {

@@ -78,7 +78,7 @@ impl Log {
             if volume.owns(self) {
                 // The caller can change files, which invalidates the copy of a move in its last step.
                 if let Some(written) = &mut state.written {
-                    written.frozen_for = None;
+                    written.moving.frozen_for = None;
                 }
                 return files;
             }

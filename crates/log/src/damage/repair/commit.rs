@@ -66,9 +66,9 @@ impl Repair {
                 compaction.compacted_end = compaction.compacted_end.min(copied_from);
             }
 
-            if !written.truncation_is_durable()
-                || !written.start_is_durable()
-                || written.durable_ticket < written.flush_ticket
+            if !written.tickets.truncation_is_durable()
+                || !written.tickets.start_is_durable()
+                || !written.tickets.flush_is_durable()
             {
                 return Ok(false);
             }
