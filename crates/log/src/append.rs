@@ -14,9 +14,11 @@ pub(crate) mod admission;
 pub(crate) mod backpressure;
 pub(crate) mod direct_write;
 pub(crate) mod heavy_topics;
+mod route;
 pub(crate) mod write_caching;
 
 use std::sync::Arc;
+use std::time::Duration;
 
 use bytes::Bytes;
 use chronik_protocol::batch::{
@@ -25,13 +27,13 @@ use chronik_protocol::batch::{
 use chronik_protocol::validate::ValidBatch;
 use chronik_types::{LeaderEpoch, Offset, Timestamp, TransactionProtocol};
 
-use crate::append::admission::AppendPermit;
+use self::route::{Route, Situation};
+use crate::append::admission::{AppendPermit, MemoryReservation};
 use crate::append::direct_write::WithheldAppend;
 use crate::append::write_caching::WriteCaching;
 use crate::error::{AppendError, StorageStopped};
 use crate::log::tail::TailBatch;
 use crate::log::{Log, LogState, WrittenLog};
-use crate::mutations;
 use crate::producers::{AppendedMarker, Producers, SequenceCheck};
 
 /// The source of an append, which determines the checks.
@@ -235,12 +237,50 @@ impl Log {
         if self.shared.is_stopped() {
             return Err(StorageStopped.into());
         }
-        let needed = prepared.iter().map(|(prepared, _)| prepared.bytes.len()).sum();
-        let (reservation, mut memory) = self.shared.admission.take(permit, needed)?;
+
+        let bytes = prepared.iter().map(|(prepared, _)| prepared.bytes.len()).sum();
+        let (reservation, mut memory) = self.shared.admission.take(permit, bytes)?;
         memory.resize(prepared.iter().map(|(prepared, _)| prepared.charge).sum());
-        let is_heavy = self.count_append(permit, needed);
-        let withholds = self.withholds_append(state, needed, is_heavy);
-        let (base, is_first) = (state.offsets.end(), state.written.is_none());
+
+        // Nothing can fail from here on.
+        let is_heavy = self.count_append(permit, bytes);
+        let awaits_direct_write = self.withholds_append(state, bytes, is_heavy);
+        let is_first = state.written.is_none();
+        let base = state.offsets.end();
+        self.publish(state, prepared, memory);
+        let end = state.offsets.end();
+        assert!(base < end, "an append to {self:?} has records");
+
+        let written = state.written_after_append();
+        // Withheld appends can still go to the journal, and a small one after them must not make them all light.
+        written.is_heavy = is_heavy || (written.is_heavy && !written.withheld.is_empty());
+
+        let is_acknowledged = self.acknowledge_early(state, base);
+        let caching = if is_acknowledged { state.config.write_caching } else { WriteCaching::Off };
+        let cached_time = self.cached_time(state);
+        let written = state.written_after_append();
+        match route::choose(Situation { caching, is_first, awaits_direct_write }) {
+            Route::Journal => {
+                self.shared.journal_append(reservation, self.class, written, base, end)
+            }
+            Route::Withheld => {
+                self.withhold(written, WithheldAppend { base, end, reservation, due: None })
+            }
+            Route::Cached => {
+                let due = Some(self.shared.env.clock.monotonic().after(cached_time));
+                self.withhold(written, WithheldAppend { base, end, reservation, due });
+            }
+        }
+        Ok(is_acknowledged)
+    }
+
+    /// Adds the batches to the tail and to the producer state.
+    fn publish(
+        self: &Arc<Self>,
+        state: &mut LogState,
+        prepared: Vec<(PreparedBatch, Option<EndTransactionMarker>)>,
+        memory: MemoryReservation,
+    ) {
         let written = match &mut state.written {
             Some(written) => {
                 written.memory.merge(memory);
@@ -253,8 +293,7 @@ impl Log {
                 none.insert(Box::new(WrittenLog::new(id, memory, state.offsets.start())))
             }
         };
-        // Withheld appends can still go to the journal, and a small one after them must not make them all light.
-        written.is_heavy = is_heavy || (written.is_heavy && !written.withheld.is_empty());
+
         let now = self.shared.env.clock.wall().0;
         for (prepared, marker) in prepared {
             let header = prepared.header;
@@ -273,30 +312,35 @@ impl Log {
                 state.verifications.on_append(&header);
             }
         }
+
         if let Some(producers) = written.producers.loaded_mut() {
             producers.evict_idle(self.shared.options.producers_per_log_max);
         }
-        written.caching.sync_deadlines.keep_unsynced(state.offsets.durable(), base);
-        let is_acknowledged = self.acknowledges_unsynced(state);
-        let is_cached = is_acknowledged && state.config.write_caching == WriteCaching::All;
-        if is_cached {
+    }
+
+    /// Acknowledges the append from `base` on before it is durable, if `write.caching` allows that. Returns whether it does.
+    fn acknowledge_early(&self, state: &mut LogState, base: Offset) -> bool {
+        let durable = state.offsets.durable();
+        state.written_after_append().caching.sync_deadlines.keep_unsynced(durable, base);
+        if !self.acknowledges_unsynced(state) {
+            return false;
+        }
+
+        if state.config.write_caching == WriteCaching::All {
             state.offsets.cache_all();
         }
-        let end = state.offsets.end();
-        let Some(written) = &mut state.written else { return Ok(is_acknowledged) };
-        let waits = is_cached && (!is_first || mutations::cache_first_append());
-        let cached_time = self.shared.options.cached_time.min(state.config.flush_time);
-        if is_acknowledged && state.config.has_flush_time() {
-            let due = self.shared.env.clock.monotonic().after(cached_time);
-            written.caching.sync_deadlines.push(end, due.after(state.config.flush_time));
+        if state.config.has_flush_time() {
+            let due = self.shared.env.clock.monotonic().after(self.cached_time(state));
+            let deadline = due.after(state.config.flush_time);
+            let end = state.offsets.end();
+            state.written_after_append().caching.sync_deadlines.push(end, deadline);
         }
-        let due = waits.then(|| self.shared.env.clock.monotonic().after(cached_time));
-        if withholds || waits {
-            self.withhold(written, WithheldAppend { base, end, reservation, due });
-        } else {
-            self.shared.journal_append(reservation, self.class, written, base, end);
-        }
-        Ok(is_acknowledged)
+        true
+    }
+
+    /// The time for which a cached append stays only in memory.
+    fn cached_time(&self, state: &LogState) -> Duration {
+        self.shared.options.cached_time.min(state.config.flush_time)
     }
 
     fn finish_append(&self, state: parking_lot::MutexGuard<'_, LogState>, is_acknowledged: bool) {
@@ -313,6 +357,11 @@ impl Log {
 }
 
 impl LogState {
+    fn written_after_append(&mut self) -> &mut WrittenLog {
+        let Some(written) = &mut self.written else { unreachable!("an append creates this state") };
+        written
+    }
+
     /// Checks a batch of a producer. Returns the original append if the batch is a duplicate.
     fn check_producer(
         &mut self,

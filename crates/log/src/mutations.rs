@@ -16,8 +16,6 @@ chronik_types::define_mutations! {
     close_without_index_sync;
     /// Files that a truncation or an aborted flush left behind are not removed.
     keep_stale_files;
-    /// A direct write starts before the journaled records of the log are durable.
-    write_directly_before_the_journal;
     /// Segments are unlinked before the new log start offset is durable.
     unlink_before_start_is_durable;
     /// The first batch of a transaction is appended without a confirmation of its coordinator.
@@ -38,8 +36,6 @@ chronik_types::define_mutations! {
     skip_markers_without_transaction;
     /// With `write.caching`, a marker is acknowledged before it is durable.
     cache_markers;
-    /// With `write.caching=all`, the first append of a log is not journaled.
-    cache_first_append;
     /// The journal of a log's former volume drops it before the new one has it durably.
     release_before_adoption;
     /// A log that changes its volume acknowledges records while the former journal still has it.

@@ -18,6 +18,7 @@
 //!
 //! **Not here:** the effect of the journal records (`recovery::replay`).
 
+mod directory;
 pub(crate) mod lost_flushes;
 pub(crate) mod replay;
 pub(crate) mod unopened_logs;
@@ -30,6 +31,7 @@ use chronik_env::{DirEntry, Env, OpenMode};
 use chronik_journal::{FlushRecord, LogId, RecoveredLog};
 use chronik_types::{Offset, TopicPartition};
 
+use self::directory::{Decision, Found, Situation};
 use crate::compaction::state::CompactionState;
 use crate::compaction::swap;
 use crate::config::LogConfig;
@@ -124,51 +126,82 @@ fn find_segments(
 ) -> Result<Segments, LogError> {
     let env = &shared.env;
     let name = dir_name(topic, partition.partition);
-    let needed = !replayed.reset && replayed.start < replayed.flushed_end;
-    let Some(dir) = shared.dirs.find(&name) else {
-        if needed && flushed.active_segment.is_some() {
-            let dir = shared.dirs.expected(&name);
+    let (dir, found) = match shared.dirs.find(&name) {
+        Some(dir) => {
+            let found = examine(env, &dir, partition, flushed)?;
+            (dir, found)
+        }
+        None => (shared.dirs.expected(&name).into(), Found::Nothing),
+    };
+
+    let needs_segments = needs_segments(replayed);
+    let journal_has_gaps = shared.journal_has_gaps;
+    match directory::decide(Situation { found, flushed, needs_segments, journal_has_gaps }) {
+        Decision::Committed => return load_segments(shared, partition, dir, flushed, replayed),
+        Decision::Missing => {
             return Err(DiskError::corrupt(&dir, 0, "the directory of the log is missing").into());
         }
-        return Ok(Segments::empty(replayed.flushed_end));
-    };
-    checkpoint::check_format(env, &dir, partition.topic_id)?;
-    if flushed.active_segment.is_none()
-        && checkpoint::read_partition_metadata(env, &dir) != Some(partition.topic_id)
-    {
-        // The directory belongs to another topic with the same name. The first flush renames it.
-        return Ok(Segments::empty(replayed.flushed_end));
+        Decision::Empty => {}
+        Decision::SetAside => {
+            let stray = shared.rename_dir(&dir, STRAY_SUFFIX)?;
+            tracing::warn!(
+                ?dir,
+                ?stray,
+                "renamed a directory whose flush record may have been skipped"
+            );
+        }
+        Decision::Uncommitted => shared.dirs.set_uncommitted(&name),
     }
-    if *flushed == FlushRecord::default() && shared.journal_has_gaps {
-        // The flush record can be lost, and the segments can be the only copy.
-        let stray = shared.rename_dir(&dir, STRAY_SUFFIX)?;
-        tracing::warn!(
-            ?dir,
-            ?stray,
-            "renamed a directory whose flush record may have been skipped"
-        );
-        return Ok(Segments::empty(replayed.flushed_end));
-    }
-    if *flushed == FlushRecord::default() {
-        // A crash interrupted the first flush. Its files are visible but not necessarily durable.
-        shared.dirs.set_uncommitted(&name);
-        return Ok(Segments::empty(replayed.flushed_end));
-    }
+    Ok(Segments::empty(replayed.flushed_end))
+}
+
+/// Whether some flushed records are at or above the log start offset.
+fn needs_segments(replayed: &ReplayedLog) -> bool {
+    !replayed.reset && replayed.start < replayed.flushed_end
+}
+
+fn examine(
+    env: &Env,
+    dir: &Path,
+    partition: TopicPartition,
+    flushed: &FlushRecord,
+) -> Result<Found, LogError> {
+    checkpoint::check_format(env, dir, partition.topic_id)?;
+
+    // A segment in the flush record proves the topic, which saves a read for each log.
+    let is_own = flushed.active_segment.is_some()
+        || checkpoint::read_partition_metadata(env, dir) == Some(partition.topic_id);
+    Ok(if is_own { Found::Directory } else { Found::OtherTopic })
+}
+
+/// The files in `dir` that the flush record and the later records of the journal leave valid.
+fn load_segments(
+    shared: &Arc<SharedVolume>,
+    partition: TopicPartition,
+    dir: Arc<Path>,
+    flushed: &FlushRecord,
+    replayed: &ReplayedLog,
+) -> Result<Segments, LogError> {
+    let env = &shared.env;
+    let needed = needs_segments(replayed);
     let mut listing = swap::recover(env, &dir)?;
     snapshot::check_format(env, &dir, &listing)?;
     if needed && flushed.active_segment.is_some() {
         let end = replayed.flushed_end;
         checkpoints::restore(shared, &dir, partition.topic_id, end, &flushed.epochs, &mut listing);
     }
+
     let mut files = LogFiles::new(&listing, flushed, replayed);
     if let Some((base, bytes)) = flushed.active_segment {
         let untruncated = needed && replayed.flushed_end == flushed.end;
         files.check_active_segment(&dir, base, bytes, untruncated)?;
     }
+
     let LogFiles { list, snapshots, stale, active_len } = files;
     let active = list.last().copied();
     let mut segments = Segments::recovered(Arc::clone(&dir), list, flushed.end, snapshots, stale);
     segments.truncated_unsynced = replayed.reset || replayed.flushed_end < flushed.end;
+
     if replayed.reset {
         segments.reset(replayed.flushed_end);
     } else if replayed.flushed_end < flushed.end {
@@ -178,6 +211,7 @@ fn find_segments(
         // files of earlier segments are obsolete too.
         segments.drop_below(flushed.end);
     }
+
     if let Some(active) = active.filter(|active| segments.list().last() == Some(active))
         && shared.options.journal.trial.is_none()
     {

@@ -101,8 +101,6 @@ fn mutations_of_postponed_writes_are_detected() {
     use chronik_types::mutations::is_detected_by;
     let power_cuts = checkpoints::power_cuts_cause_no_report_of_damage_and_lose_no_producer;
     assert!(is_detected_by("close_without_index_sync", power_cuts));
-    let successor = write_caching::successor_does_not_remove_a_log_whose_deletion_is_not_durable;
-    assert!(is_detected_by("cache_first_append", successor));
 }
 
 #[test]
@@ -134,11 +132,6 @@ fn model_detects_producer_snapshots_with_one_batch() {
 #[test]
 fn model_detects_unsynced_segments() {
     assert_mutation_detected("leave_out_segment_sync");
-}
-
-#[test]
-fn model_detects_direct_writes_before_the_journal() {
-    assert_mutation_detected("write_directly_before_the_journal");
 }
 
 #[test]

@@ -30,7 +30,6 @@ use tokio::sync::Notify;
 
 use crate::flush::{FlushExtent, FlushReport};
 use crate::log::{Log, LogState, WrittenLog};
-use crate::mutations;
 use crate::volume::{SharedVolume, Volume};
 
 /// Maximum size of the unflushed part of a log that withholds appends, as a multiple of the minimum
@@ -325,7 +324,7 @@ impl Log {
         if written.withheld.are_cached() {
             return self.schedule_cached(written, bytes);
         }
-        if !written.tickets.are_all_durable() && !mutations::write_directly_before_the_journal() {
+        if !written.tickets.are_all_durable() {
             return;
         }
         if bytes < written.withheld.bytes_min(self.shared.direct_write_bytes()) {

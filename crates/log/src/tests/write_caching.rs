@@ -194,7 +194,7 @@ fn end_of_the_setting_and_shutdown_make_everything_durable() {
 }
 
 #[test]
-pub(super) fn successor_does_not_remove_a_log_whose_deletion_is_not_durable() {
+fn successor_does_not_remove_a_log_whose_deletion_is_not_durable() {
     let mut test = open();
     test.storage.delete_log(test.log.partition()).unwrap();
     test.log = test.open_log(8, "topic");

@@ -26,7 +26,6 @@ table! {
     leave_out_segment_sync: "FLUSHED is journaled before the segments are synced";
     leave_out_directory_sync: "the directory entry of a new segment is not synced";
     keep_stale_files: "files of truncated segments are not removed";
-    write_directly_before_the_journal: "a direct write starts before the journaled records of the log are durable";
     unlink_before_start_is_durable: "segments are unlinked before the log start offset is durable";
     count_stale_acknowledgements: "the leader counts acknowledgements of earlier subscriptions";
     ignore_proposed_additions: "the high watermark ignores a replica whose addition to the ISR is proposed";
