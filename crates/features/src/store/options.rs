@@ -24,6 +24,9 @@ pub struct StoreOptions {
     pub limits: StoreLimits,
 }
 
+const REPLICATION_UPLOAD: Duration = Duration::from_secs(1);
+const REPLICATION_DOWNLOAD: Duration = Duration::from_millis(500);
+
 /// Limits without a configuration key. Tests and simulations need smaller ones.
 #[derive(Clone, Copy)]
 pub struct StoreLimits {
@@ -36,6 +39,11 @@ pub struct StoreLimits {
     pub memory_timeout: Duration,
     /// When a leader replicates through the store.
     pub replication: TrafficLimits,
+    /// The time limit for the upload of a replication object. A round of 250 ms, this limit and the next one together
+    /// keep the longest wait of a record below 2 s.
+    pub replication_upload: Duration,
+    /// The time limit for its download.
+    pub replication_download: Duration,
     /// The time between two listings of the replication objects.
     pub collection_interval: Duration,
 }
@@ -47,6 +55,8 @@ impl Default for StoreLimits {
             object_timeout: Duration::from_secs(120),
             memory_timeout: Duration::from_secs(30),
             replication: TrafficLimits::default(),
+            replication_upload: REPLICATION_UPLOAD,
+            replication_download: REPLICATION_DOWNLOAD,
             collection_interval: Duration::from_secs(30),
         }
     }
@@ -63,6 +73,8 @@ impl StoreLimits {
             interval: Duration::from_millis(500),
             stop_after: Duration::from_secs(2),
         },
+        replication_upload: REPLICATION_UPLOAD,
+        replication_download: REPLICATION_DOWNLOAD,
         collection_interval: Duration::from_secs(2),
     };
 }

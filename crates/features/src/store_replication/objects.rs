@@ -17,11 +17,8 @@ use tokio::sync::watch;
 
 use super::hedged::HedgedRequests;
 use super::metrics::Metrics;
-use crate::store::{Operation, Store};
+use crate::store::{Operation, Store, StoreLimits};
 
-/// A round of 250 ms and these two limits together keep the longest wait of a record below 2 s.
-const UPLOAD_TIMEOUT: Duration = Duration::from_secs(1);
-const DOWNLOAD_TIMEOUT: Duration = Duration::from_millis(500);
 const DELETION_TIMEOUT: Duration = Duration::from_secs(10);
 /// A bucket with versioning also reads the delete markers of the last days.
 const LISTING_TIMEOUT: Duration = Duration::from_secs(100);
@@ -35,7 +32,7 @@ pub(super) struct Objects {
     url: String,
     folder: String,
     node: BrokerId,
-    limits: TrafficLimits,
+    limits: StoreLimits,
     clock: Arc<dyn Clock>,
     rng: Rng,
     uploads: HedgedRequests,
@@ -83,11 +80,19 @@ impl Objects {
             url: store.url.clone(),
             folder: names::replication(core.cluster_id),
             node: core.options.node_id,
-            limits: store.limits.replication,
+            limits: store.limits,
             clock: Arc::clone(&core.env.clock),
             rng: core.env.rng.fork("replication objects"),
-            uploads: HedgedRequests::new(store, UPLOAD_TIMEOUT, metrics.hedges(Operation::Put)),
-            downloads: HedgedRequests::new(store, DOWNLOAD_TIMEOUT, metrics.hedges(Operation::Get)),
+            uploads: HedgedRequests::new(
+                store,
+                store.limits.replication_upload,
+                metrics.hedges(Operation::Put),
+            ),
+            downloads: HedgedRequests::new(
+                store,
+                store.limits.replication_download,
+                metrics.hedges(Operation::Get),
+            ),
             state: Mutex::default(),
             is_usable: watch::Sender::new(false),
             uploaded: Mutex::default(),
@@ -169,7 +174,7 @@ impl Objects {
 
     async fn put(&self, chunks: Vec<Bytes>) -> Result<ObjectId, String> {
         let upload = self.uploads.run(|| self.put_new_object(&chunks));
-        let object = self.within(Operation::Put, UPLOAD_TIMEOUT, upload).await?;
+        let object = self.within(Operation::Put, self.limits.replication_upload, upload).await?;
         self.metrics.count_bytes(Operation::Put, chunks.iter().map(Bytes::len).sum());
         Ok(object)
     }
@@ -189,7 +194,8 @@ impl Objects {
         let name = self.name(leader, range.object);
         let request = || self.backend.get(&name, Some(range.positions()));
         let download = self.downloads.run(|| self.with_retries(Operation::Get, request));
-        let payload = self.within(Operation::Get, DOWNLOAD_TIMEOUT, download).await?;
+        let payload =
+            self.within(Operation::Get, self.limits.replication_download, download).await?;
         if !range.matches(&payload) {
             return Err(format!(
                 "{} has returned other bytes than node {leader} has stored in {name}.",
@@ -253,7 +259,7 @@ impl Objects {
 
 impl ReplicationObjects for Objects {
     fn traffic_limits(&self) -> TrafficLimits {
-        self.limits
+        self.limits.replication
     }
 
     fn is_usable(&self) -> bool {

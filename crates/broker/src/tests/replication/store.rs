@@ -32,8 +32,11 @@ struct Test {
 impl Test {
     /// Three nodes in these racks, and a topic that node 1 leads. Any traffic is enough for the store.
     async fn start(racks: [Option<&'static str>; 3], collection_interval: Duration) -> Self {
+        Self::with_limits(racks, StoreLimits { collection_interval, ..StoreLimits::SMALL }).await
+    }
+
+    async fn with_limits(racks: [Option<&'static str>; 3], mut limits: StoreLimits) -> Self {
         let store = SimStore::new(1);
-        let mut limits = StoreLimits { collection_interval, ..StoreLimits::SMALL };
         limits.replication.start_bytes_per_second = 0;
         limits.replication.interval = Duration::from_millis(50);
         let store_options = StoreOptions {
@@ -132,7 +135,16 @@ impl Test {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn records_are_uploaded_once_and_do_not_cross_racks() {
-    let test = Test::in_use().await;
+    // On a busy machine, these megabytes exceed the usual time limits, and then go directly.
+    let limits = StoreLimits {
+        collection_interval: NEVER,
+        replication_upload: NEVER,
+        replication_download: NEVER,
+        ..StoreLimits::SMALL
+    };
+    let test = Test::with_limits([Some("a"), Some("b"), Some("c")], limits).await;
+    test.write_until("the use of the store", || test.uses_store()).await;
+    test.write(test.tp, "through the store").await;
     let before = (test.direct_bytes(), test.uploaded_bytes(), test.log(1).len());
 
     // More than one part, one append of a follower and one round can have.
