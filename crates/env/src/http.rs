@@ -103,7 +103,7 @@ impl ProviderClient {
     /// As [`get`].
     pub fn get(&self, url: &str) -> Result<Vec<u8>, String> {
         let request = Request { method: "GET", url, headers: &[], body: None };
-        self.send(&request, Redirects::Followed)?.into_success()
+        self.send(&request, Redirects::Allowed)?.into_success()
     }
 
     /// Like [`post_form`], but also returns a refusal, whose body has a meaning in OAuth.

@@ -22,7 +22,7 @@ const USER_AGENT: &str = concat!("chronik/", env!("CARGO_PKG_VERSION"));
 
 #[derive(Clone, Copy)]
 pub(super) enum Redirects {
-    Followed,
+    Allowed,
     /// For requests with secrets, which must not reach another server.
     Refused,
 }
@@ -55,7 +55,7 @@ impl Client {
         let variables = Arc::clone(&self.variables);
         let proxy_of = move |url: &Url| Some(proxy::select(url, &*variables)?.url);
         let policy = match self.redirects {
-            Redirects::Followed => Policy::default(),
+            Redirects::Allowed => Policy::default(),
             Redirects::Refused => Policy::none(),
         };
 

@@ -1,4 +1,4 @@
-//! What a start makes of the directory with the name of a log. Pure.
+//! The directory with the name of a log: whether a start uses its files. Pure.
 
 use chronik_journal::FlushRecord;
 
