@@ -64,7 +64,7 @@ impl ConnectorFile {
         }
 
         let mut config = Config::new();
-        for entry in properties::parse(&text) {
+        for entry in properties::parse(text) {
             let entry = entry.map_err(|error| {
                 Error::invalid(format!("line {}: {}", error.line, error.reason))
             })?;
