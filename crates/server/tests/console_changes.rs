@@ -227,8 +227,12 @@ fn copies_keep_their_partition_and_aborted_records_are_marked() {
 fn the_format_of_the_metrics_follows_the_request() {
     let browser = Browser::start("metrics-format", &[]);
     for (accept, format, kind) in [
-        ("*/*", "text/plain; version=0.0.4", " untyped\n"),
-        ("application/openmetrics-text", "application/openmetrics-text", " unknown\n"),
+        ("*/*", "text/plain; version=0.0.4", "# TYPE chronik_connections_accepted_total counter\n"),
+        (
+            "application/openmetrics-text",
+            "application/openmetrics-text",
+            "# TYPE chronik_connections_accepted counter\n",
+        ),
     ] {
         let headers = format!("Host: 127.0.0.1\r\nAccept: {accept}\r\n");
         let response = browser.request("GET /metrics", &headers, "");

@@ -67,6 +67,7 @@ fn without_a_super_user_an_administrator_cannot_delete_itself() {
     cluster.stop(1);
     let settings = CLOSED.into_iter().filter(|setting| !setting.starts_with("super.users"));
     cluster.start_node(1, &Vec::from_iter(settings));
+    cluster.run("-P only cluster health --wait 60s");
 
     let refusal = cluster.try_run("-P only user delete admin --yes").unwrap_err();
     assert!(refusal.contains("No administrator could log in"), "{refusal}");

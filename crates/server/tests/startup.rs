@@ -17,7 +17,7 @@ fn the_files_of_a_node_can_be_pipes() {
         "chronik config --config <(echo num.partitions=7)",
         "echo num.partitions=7 | chronik config --config /dev/stdin",
         "mkfifo f; echo num.partitions=7 > f & chronik config --config f",
-        "printf '# \\xe4\\r\\nnum.partitions=7\\r\\n' | chronik config --config /dev/stdin",
+        "printf '# ä\\r\\nnum.partitions=7\\r\\n' | chronik config --config /dev/stdin",
         // Two placeholders read the same pipe.
         "printf 'a=1\\nb=7' | chronik config --override 'node.id=${file:/dev/stdin:a}' \
          --override 'num.partitions=${file:/dev/stdin:b}'",
@@ -32,6 +32,12 @@ fn the_files_of_a_node_can_be_pipes() {
     }
     let failed = node.shell("chronik config --config <(false)", &directory.0);
     assert!(failed.code == 3 && failed.text.contains("is empty"), "{}", failed.text);
+    let latin = node.shell(r"chronik config --config <(printf 'a=1\nb=p\xe4ss')", &directory.0);
+    assert!(
+        latin.code == 3 && latin.text.contains("line 2 is binary or in another"),
+        "{}",
+        latin.text
+    );
     let endless = node.shell("chronik start --config <(yes)", &directory.0);
     assert_eq!(endless.code, 3);
     assert!(endless.text.contains("larger than the limit of 4194304 bytes"), "{}", endless.text);
