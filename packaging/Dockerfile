@@ -27,7 +27,7 @@ COPY --from=program --chmod=755 /chronik /usr/bin/chronik
 USER 1000
 WORKDIR /var/lib/chronik
 VOLUME /var/lib/chronik
-# Selects the defaults in crates/config/src/image.rs. KAFKA_* variables here would override a mounted file.
+# Selects the defaults in crates/base/config/src/image.rs. KAFKA_* variables here would override a mounted file.
 ENV CHRONIK_IMAGE=true
 EXPOSE 9092 8081
 HEALTHCHECK --interval=5s --timeout=10s --start-period=10m CMD ["chronik", "healthcheck"]

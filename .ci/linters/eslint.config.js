@@ -3,8 +3,8 @@
 import js from "@eslint/js";
 import globals from "globals";
 
-const CONSOLE = "crates/console/web/**";
-// crates/console/src/bundle.rs reads each import from one line. Prettier wraps a long one, and indents its names.
+const CONSOLE = "crates/tools/console/web/**";
+// crates/tools/console/src/bundle.rs reads each import from one line. Prettier wraps a long one, and indents its names.
 const WRAPPED_IMPORT = {
   selector: "ImportSpecifier[loc.start.column=2]:first-child",
   message: "The bundler of the console needs each import on one line. Split this import into two.",

@@ -78,7 +78,7 @@ class Lint(unittest.TestCase):
             self.assertEqual((self.root / path).read_text(), text)
 
     def test_wrapped_import_of_the_console_fails(self) -> None:
-        page = self.root / "crates/console/web/page.js"
+        page = self.root / "crates/tools/console/web/page.js"
         page.parent.mkdir(parents=True)
         page.write_text('import {\n  show,\n} from "./show.js";\n\nshow();\n')
 

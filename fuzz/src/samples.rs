@@ -7,13 +7,13 @@ use chronik_types::{ProducerEpoch, ProducerId, Timestamp};
 const NODE: &[u8] = include_bytes!("../../tests/cluster/node1.properties");
 /// Key stores of each format and encryption, with the password `secret`.
 const KEY_STORES: [&[u8]; 7] = [
-    include_bytes!("../../crates/net/src/tls/tests/stores/server.jks"),
-    include_bytes!("../../crates/net/src/tls/tests/stores/trust.jks"),
-    include_bytes!("../../crates/net/src/tls/tests/stores/server.pem"),
-    include_bytes!("../../crates/net/src/tls/tests/stores/server-encrypted.pem"),
-    include_bytes!("../../crates/net/src/tls/tests/stores/server-keytool.p12"),
-    include_bytes!("../../crates/net/src/tls/tests/stores/server-legacy.p12"),
-    include_bytes!("../../crates/net/src/tls/tests/stores/trust.p12"),
+    include_bytes!("../../crates/drivers/net/src/tls/tests/stores/server.jks"),
+    include_bytes!("../../crates/drivers/net/src/tls/tests/stores/trust.jks"),
+    include_bytes!("../../crates/drivers/net/src/tls/tests/stores/server.pem"),
+    include_bytes!("../../crates/drivers/net/src/tls/tests/stores/server-encrypted.pem"),
+    include_bytes!("../../crates/drivers/net/src/tls/tests/stores/server-keytool.p12"),
+    include_bytes!("../../crates/drivers/net/src/tls/tests/stores/server-legacy.p12"),
+    include_bytes!("../../crates/drivers/net/src/tls/tests/stores/trust.p12"),
 ];
 const NAMES: [&[u8]; 2] = [
     b"\x10^CN=(.*?)[,$].*CN=alice,OU=Clients",
@@ -82,7 +82,7 @@ fn batch(codec: CompressionType) -> Vec<u8> {
 
 /// The certificate of a client.
 fn certificate() -> Vec<u8> {
-    let pem = include_bytes!("../../crates/net/src/tls/tests/stores/alice.pem");
+    let pem = include_bytes!("../../crates/drivers/net/src/tls/tests/stores/alice.pem");
     let store = chronik_security::key_store::parse_store(pem, None, None).expect("a valid store");
     store.keys[0].chain[0].to_vec()
 }

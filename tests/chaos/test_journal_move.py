@@ -1,6 +1,6 @@
 """The section "Move the journal" of docs/disks.md, with acknowledged records that are only in the journal.
 
-crates/server/tests/directories.rs has the refusals of a node whose records are in segments.
+crates/programs/server/tests/directories.rs has the refusals of a node whose records are in segments.
 """
 
 import re

@@ -13,7 +13,7 @@
 set -euo pipefail
 
 here=$(cd "$(dirname "${BASH_SOURCE[0]}")" && pwd)
-source "$here/../waiting.sh"
+source "$here/../support/waiting.sh"
 cache=${CLIENTS_CACHE:-$here/.cache}
 lib=$cache/kafka/lib
 start_timeout_s=60

@@ -4,7 +4,7 @@ here=$(cd "$(dirname "${BASH_SOURCE[0]}")" && pwd)
 top=$(cd "$here/../.." && pwd)
 logs=$here/logs
 data=$here/data
-source "$top/tests/waiting.sh"
+source "$top/tests/support/waiting.sh"
 
 die() { echo "$(basename "$0"): $*" >&2; exit 1; }
 

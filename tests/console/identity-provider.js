@@ -1,4 +1,4 @@
-// The process of tests/harness/identity_provider.py, which logs every browser in as the same user.
+// The process of tests/support/harness/identity_provider.py, which logs every browser in as the same user.
 
 import { spawn } from "node:child_process";
 import { once } from "node:events";

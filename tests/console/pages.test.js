@@ -3,7 +3,7 @@
 import assert from "node:assert/strict";
 import { mkdirSync, readFileSync } from "node:fs";
 import { after, before, test } from "node:test";
-import { awaitState } from "../waiting.cjs";
+import { awaitState } from "../support/waiting.cjs";
 import { accessibilityFindings, launch, openPage } from "./browser.js";
 import { Cluster, startWithLogin, USER } from "./cluster.js";
 import { checkForms, complete, screenshots } from "./forms.js";
@@ -229,7 +229,7 @@ test("each node reports its slowest requests", async () => {
   const nodes = new Set();
   const haveAllReported = async () => {
     const response = await fetch(`${cluster.url}/api/v1/latency`);
-    const latency = /** @type {import("../../crates/console/web/api").LatencyDetail} */ (await response.json());
+    const latency = /** @type {import("../../crates/tools/console/web/api").LatencyDetail} */ (await response.json());
     for (const { node } of latency.slowest) nodes.add(node);
     return nodes.size >= cluster.nodes.length;
   };

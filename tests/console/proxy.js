@@ -5,7 +5,7 @@ import { once } from "node:events";
 import { mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { createServer } from "node:net";
 import { tmpdir } from "node:os";
-import { awaitState } from "../waiting.cjs";
+import { awaitState } from "../support/waiting.cjs";
 
 /**
  * The file of the manual for these addresses.

@@ -5,7 +5,7 @@ import { once } from "node:events";
 import { request } from "node:http";
 import { text } from "node:stream/consumers";
 import { test } from "node:test";
-import { awaitState } from "../waiting.cjs";
+import { awaitState } from "../support/waiting.cjs";
 import { startWithLogin, USER } from "./cluster.js";
 import { startIdentityProvider } from "./identity-provider.js";
 import { startProxy } from "./proxy.js";

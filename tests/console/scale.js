@@ -5,7 +5,7 @@ import { once } from "node:events";
 import { readFileSync } from "node:fs";
 import { createServer } from "node:http";
 import { connect } from "node:net";
-import { awaitState } from "../waiting.cjs";
+import { awaitState } from "../support/waiting.cjs";
 import { launch, openPage } from "./browser.js";
 import { Cluster } from "./cluster.js";
 

@@ -4,7 +4,7 @@ import { execFile, spawn } from "node:child_process";
 import { once } from "node:events";
 import { closeSync, openSync, readFileSync } from "node:fs";
 import { promisify } from "node:util";
-import { awaitState } from "../waiting.cjs";
+import { awaitState } from "../support/waiting.cjs";
 
 export const { WORK } = process.env;
 if (!WORK) throw new Error("start these tests with tests/keycloak/run, which isolates the servers");

@@ -18,7 +18,7 @@ from harness.faults import QUICK_RECOVERY
 from harness.settings import common_settings
 from kafka3 import KAFKA3, install_kafka3
 
-STORES = REPOSITORY / "crates/net/src/tls/tests/stores"
+STORES = REPOSITORY / "crates/drivers/net/src/tls/tests/stores"
 USER, PASSWORD = "mirror", "password-of-the-mirror"
 AUTHORIZER = {
     "authorizer.class.name": "org.apache.kafka.metadata.authorizer.StandardAuthorizer",

@@ -204,7 +204,7 @@ def test_another_name_reaches_all_objects():
 
 
 def test_the_schema_has_the_fields_of_the_program():
-    source = (ROOT / "crates/apply/src/file.rs").read_text()
+    source = (ROOT / "crates/operations/apply/src/file.rs").read_text()
     sections = json.loads((CHART / "values.schema.json").read_text())["definitions"]
     structs = dict(re.findall(r"pub (\w+): Option<Vec<(\w+)>", source))
     # The nodes apply the setup at their start, which leaves out connectors. So the chart refuses that section.

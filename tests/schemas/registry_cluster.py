@@ -13,7 +13,7 @@ from harness import REPOSITORY, Cluster, await_state
 from harness.identity_provider import AUDIENCE, ISSUER
 from harness.settings import SHORT_SESSIONS, common_settings
 
-STORES = REPOSITORY / "crates/net/src/tls/tests/stores"
+STORES = REPOSITORY / "crates/drivers/net/src/tls/tests/stores"
 TIMEOUT_S = 60
 ADMIN = "admin:admin-secret"
 # A user of PLAIN without rights.

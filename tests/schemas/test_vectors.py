@@ -7,7 +7,7 @@ import pytest
 from harness import OPTIONS, REPOSITORY
 from registry_cluster import RegistryCluster, versions
 
-VECTORS = json.loads((REPOSITORY / "crates/schema/src/tests/vectors.json").read_text())
+VECTORS = json.loads((REPOSITORY / "crates/decisions/schema/src/tests/vectors.json").read_text())
 # Without --long, every seventh pair of schemas is compared.
 STEP = 1 if OPTIONS.long else 7
 

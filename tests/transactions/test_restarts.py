@@ -1,7 +1,7 @@
 """Transactional producers on librdkafka, with its default settings, continue after brokers were killed.
 
 Each producer commits a record and an offset of its own group in a loop. After each fault, all of them must commit again.
-`crates/broker/src/librdkafka.rs` explains why they would not.
+`crates/assembly/broker/src/librdkafka.rs` explains why they would not.
 """
 
 import threading

@@ -20,7 +20,7 @@ fn crates_compiled_twice(root: &Path) -> Result<Vec<String>, String> {
     let of_tests = crates_with_features(root, &["--workspace"])?;
     let fault = |line| {
         format!(
-            "{line}: the tests request more features; add them to tests/shared-features/Cargo.toml"
+            "{line}: the tests request more features; add them to tests/support/shared-features/Cargo.toml"
         )
     };
     Ok(of_program.difference(&of_tests).map(fault).collect())

@@ -265,42 +265,65 @@ const PURE: &[&str] = &[
 /// What a pure crate must not depend on.
 const ACTING: &[&str] = &["tokio", "rustix", "chronik-env", "parking_lot", "rand", "tracing"];
 
+/// The folders of `crates`, the lowest layer first.
+const LAYERS: &[&str] =
+    &["base", "storage", "decisions", "drivers", "assembly", "operations", "tools", "programs"];
+
+/// A crate and its place.
+struct Crate {
+    name: String,
+    /// The position in [`LAYERS`].
+    layer: usize,
+    /// Relative to the repository.
+    folder: String,
+}
+
 pub fn faults(root: &Path) -> Vec<String> {
+    let crates = crates(root);
     let mut faults = Vec::new();
-    for (name, _) in crates(root) {
-        if !ALLOWED.iter().any(|(known, _)| *known == name) {
-            faults
-                .push(format!("crates/{name}: not in the table of allowed edges (xtask/deps.rs)"));
+    for (name, _) in ALLOWED {
+        if !crates.iter().any(|found| found.name == *name) {
+            faults.push(format!("crates: no layer has the crate {name}"));
         }
     }
-    for (name, allowed) in ALLOWED {
-        let path = root.join("crates").join(name).join("Cargo.toml");
-        let Ok(manifest) = std::fs::read_to_string(&path) else {
-            faults.push(format!("crates/{name}: no Cargo.toml"));
+
+    for Crate { name, layer, folder } in &crates {
+        let Some((_, allowed)) = ALLOWED.iter().find(|(known, _)| known == name) else {
+            faults.push(format!("{folder}: not in the table of allowed edges (xtask/src/deps.rs)"));
             continue;
         };
+        let Ok(manifest) = std::fs::read_to_string(root.join(folder).join("Cargo.toml")) else {
+            faults.push(format!("{folder}: no Cargo.toml"));
+            continue;
+        };
+
         for dependency in dependencies(&manifest) {
-            let forbidden = match dependency.strip_prefix("chronik-") {
-                Some(ours) => !allowed.contains(&ours),
-                None => false,
-            };
-            if forbidden {
-                faults.push(format!("crates/{name}: must not depend on {dependency}"));
+            if let Some(ours) = dependency.strip_prefix("chronik-") {
+                let is_above =
+                    crates.iter().any(|other| other.name == ours && other.layer > *layer);
+                if is_above || !allowed.contains(&ours) {
+                    faults.push(format!("{folder}: must not depend on {dependency}"));
+                }
             }
-            if PURE.contains(name) && ACTING.contains(&dependency.as_str()) {
-                faults.push(format!("crates/{name}: a pure crate must not use {dependency}"));
+            if PURE.contains(&name.as_str()) && ACTING.contains(&dependency.as_str()) {
+                faults.push(format!("{folder}: a pure crate must not use {dependency}"));
             }
         }
     }
     faults
 }
 
-fn crates(root: &Path) -> Vec<(String, std::path::PathBuf)> {
-    let Ok(entries) = std::fs::read_dir(root.join("crates")) else { return Vec::new() };
-    entries
-        .flatten()
-        .map(|entry| (entry.file_name().to_string_lossy().into_owned(), entry.path()))
-        .collect()
+fn crates(root: &Path) -> Vec<Crate> {
+    let mut crates = Vec::new();
+    for (layer, layer_name) in LAYERS.iter().enumerate() {
+        let Ok(entries) = std::fs::read_dir(root.join("crates").join(layer_name)) else { continue };
+        for entry in entries.flatten() {
+            let name = entry.file_name().to_string_lossy().into_owned();
+            let folder = format!("crates/{layer_name}/{name}");
+            crates.push(Crate { name, layer, folder });
+        }
+    }
+    crates
 }
 
 /// The names in `[dependencies]`. Dependencies of tests are not restricted.

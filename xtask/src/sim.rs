@@ -17,7 +17,7 @@ use self::coverage::Coverage;
 
 const USAGE: &str = "usage: cargo xtask sim [what] [options]
 
-  without `what`:  the seeds of crates/sim/seeds.txt, each twice; then the same 400 seeds each time
+  without `what`:  the seeds of crates/programs/sim/seeds.txt, each twice; then the same 400 seeds each time
   --quick          one seed of each kind from that file, three of them twice; then 8 of the 400 seeds
   --seed N         one seed; with --trace print all events, with --debug also debug events
   --seeds A..B     a range of seeds
@@ -135,8 +135,8 @@ pub fn run(root: &Path, words: &[String]) -> Result<(), String> {
     if let Some(seeds) = options.seeds {
         return runner.sweep(seeds.map(Run::of).collect(), false);
     }
-    let fixed = std::fs::read_to_string(root.join("crates/sim/seeds.txt"))
-        .map_err(|error| format!("crates/sim/seeds.txt: {error}"))?;
+    let fixed = std::fs::read_to_string(root.join("crates/programs/sim/seeds.txt"))
+        .map_err(|error| format!("crates/programs/sim/seeds.txt: {error}"))?;
     let begin = Instant::now();
 
     // A repetition checks that the simulation is deterministic.

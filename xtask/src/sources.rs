@@ -5,7 +5,7 @@ use std::path::Path;
 use crate::test_code::{self, Line};
 use crate::tree;
 
-/// Calls that access clocks, files, random numbers or the environment. They are allowed only in `crates/env` and in tools.
+/// Calls that access clocks, files, random numbers or the environment. They are allowed only in `crates/base/env` and in tools.
 const OUTSIDE: &[&str] = &[
     "Instant::now(",
     "SystemTime::now(",
@@ -18,20 +18,26 @@ const OUTSIDE: &[&str] = &[
     "spawn_blocking(",
 ];
 /// Path prefixes where they are allowed. The signal thread must end the process also if the runtime is blocked.
-const ALLOWED: &[&str] =
-    &["crates/env/", "crates/cli/src/signals.rs", "crates/sim/", "xtask/", "bench/", "tests/"];
+const ALLOWED: &[&str] = &[
+    "crates/base/env/",
+    "crates/tools/cli/src/signals.rs",
+    "crates/programs/sim/",
+    "xtask/",
+    "bench/",
+    "tests/",
+];
 
 /// The handlers of the broker, and the only file outside their folder that imports them.
-const HANDLERS: &str = "crates/broker/src/api";
-const ROUTER: &str = "crates/broker/src/request/router.rs";
+const HANDLERS: &str = "crates/assembly/broker/src/api";
+const ROUTER: &str = "crates/assembly/broker/src/request/router.rs";
 
 /// The folder of the features, and those that no other module there imports. The registry and the store are shared.
-const FEATURES: &str = "crates/features/src/";
+const FEATURES: &str = "crates/drivers/features/src/";
 const ISOLATED_FEATURES: &[&str] = &["mirror", "queues", "repair", "tables", "tier"];
 
 /// The folder of the command line, and its only files that import `args`. That module imports every
 /// command, so an import from a command or a shared part would be a cycle.
-const CLI: &str = "crates/cli/src/";
+const CLI: &str = "crates/tools/cli/src/";
 const USERS_OF_ARGS: &[&str] = &["lib.rs", "manual.rs"];
 
 /// Marks of unfinished code.
@@ -61,7 +67,7 @@ pub fn faults(root: &Path) -> Vec<String> {
             let comment = line.trim_start().starts_with("//");
             let reached = OUTSIDE.iter().find(|call| line.contains(**call));
             if let (Some(call), false, false, false) = (reached, allowed, in_tests, comment) {
-                faults.push(format!("{}: {call} is allowed only in crates/env", at()));
+                faults.push(format!("{}: {call} is allowed only in crates/base/env", at()));
             }
             if in_tests && path.starts_with("crates/") && is_fixed_wait(line) {
                 faults.push(format!(
@@ -90,8 +96,9 @@ fn is_fixed_wait(line: &str) -> bool {
 
 /// Whether `line` of the file at `path` uses a handler of the broker although it must not.
 fn imports_handler(path: &str, line: &str) -> bool {
-    let is_below =
-        path.starts_with("crates/broker/") && !path.starts_with(HANDLERS) && path != ROUTER;
+    let is_below = path.starts_with("crates/assembly/broker/")
+        && !path.starts_with(HANDLERS)
+        && path != ROUTER;
     let words = line.split(|c: char| !c.is_alphanumeric() && !"_:".contains(c));
     is_below
         && words
@@ -167,36 +174,36 @@ mod tests {
 
     #[test]
     fn features_do_not_import_each_other() {
-        let path = "crates/features/src/tier/collector.rs";
+        let path = "crates/drivers/features/src/tier/collector.rs";
         for text in [
             "use crate::tables;",
             "use crate::{\n tier::{api, repair},\n tables,\n};",
             "crate::tables::restore()",
         ] {
             assert_eq!(imported_features(path, text), ["tables"], "{text}");
-            assert!(imported_features("crates/features/src/lib.rs", text).is_empty());
+            assert!(imported_features("crates/drivers/features/src/lib.rs", text).is_empty());
         }
         assert!(imported_features(path, "use crate::{registry, store}; f(a, tables)").is_empty());
     }
 
     #[test]
     fn shared_parts_of_the_command_line_do_not_import_args() {
-        let shared = "crates/cli/src/context.rs";
+        let shared = "crates/tools/cli/src/context.rs";
         for text in ["use crate::{args::Cli, exit};", "crate::Cli::command()"] {
             assert!(imports_args(shared, text), "{text}");
-            assert!(!imports_args("crates/cli/src/manual.rs", text));
+            assert!(!imports_args("crates/tools/cli/src/manual.rs", text));
         }
         assert!(!imports_args(shared, "use crate::options::Global; run(args)"));
     }
 
     #[test]
     fn only_the_router_and_handlers_import_handlers() {
-        let lower = "crates/broker/src/partition.rs";
+        let lower = "crates/assembly/broker/src/partition.rs";
         for line in ["use crate::api;", "use crate::{Broker, api::acls};", "super::api::acls::f()"]
         {
             assert!(imports_handler(lower, line), "{line}");
             assert!(!imports_handler(ROUTER, line));
-            assert!(!imports_handler("crates/broker/src/api/quotas.rs", line));
+            assert!(!imports_handler("crates/assembly/broker/src/api/quotas.rs", line));
         }
         assert!(!imports_handler(lower, "use chronik_protocol::api::ApiKey;"));
     }

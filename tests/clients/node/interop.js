@@ -7,7 +7,7 @@
 
 const { readFileSync } = require('node:fs')
 const { CODECS, kafka, send, unique } = require('./support')
-const { awaitState } = require('../../waiting.cjs')
+const { awaitState } = require('../../support/waiting.cjs')
 
 const bytes = field => (field === '-' ? null : Buffer.from(field, 'base64'))
 const quoted = value => (value === null || value === undefined ? '-' : Buffer.from(value).toString('base64'))

@@ -5,7 +5,7 @@ const assert = require('node:assert/strict')
 const test = require('node:test')
 const { ConfigResourceTypes } = require('kafkajs')
 const { BROKERS, CODECS, kafka, makeTopic, member, read, send, unique, withAdmin } = require('./support')
-const { awaitState } = require('../../waiting.cjs')
+const { awaitState } = require('../../support/waiting.cjs')
 
 // The first timestamp of test data: two hours ago, for older records would soon fall to the retention.
 const T0 = (Math.floor(Date.now() / 1000) - 7200) * 1000

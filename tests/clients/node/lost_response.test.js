@@ -5,7 +5,7 @@ const net = require("node:net");
 const test = require("node:test");
 const { Kafka, logLevel } = require("kafkajs");
 const { BROKERS, makeTopic, member, unique } = require("./support");
-const { awaitState } = require("../../waiting.cjs");
+const { awaitState } = require("../../support/waiting.cjs");
 
 const DEADLINE = { timeout: 120_000 };
 const PRODUCE = 0;

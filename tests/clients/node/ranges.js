@@ -2,7 +2,7 @@
 "use strict";
 
 const { kafka, unique } = require("./support");
-const { awaitState } = require("../../waiting.cjs");
+const { awaitState } = require("../../support/waiting.cjs");
 
 function fail(error) {
   console.error(error);

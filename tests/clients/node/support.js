@@ -8,7 +8,7 @@ const fzstd = require('fzstd')
 const lz4 = require('lz4js')
 const xxh32 = require('lz4js/xxh32')
 const zstd = require('@bokuweb/zstd-wasm')
-const { awaitState } = require('../../waiting.cjs')
+const { awaitState } = require('../../support/waiting.cjs')
 
 process.env.KAFKAJS_NO_PARTITIONER_WARNING = '1'
 

@@ -9,7 +9,7 @@ from harness import REPOSITORY, KafkaNode, Node
 from harness.identity_provider import AUDIENCE, ISSUER, IdentityProvider
 from harness.paths import KAFKA_SH
 
-STORES = REPOSITORY / "crates/net/src/tls/tests/stores"
+STORES = REPOSITORY / "crates/drivers/net/src/tls/tests/stores"
 TOOL_TIMEOUT_S = 60
 MECHANISMS = {"SCRAM-SHA-256": ScramMechanism.SCRAM_SHA_256, "SCRAM-SHA-512": ScramMechanism.SCRAM_SHA_512}
 

@@ -3,7 +3,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 
-const web = "../../../crates/console/web";
+const web = "../../../crates/tools/console/web";
 const { parseRoute, path, withQuery } = await import(`${web}/lib/route.js`);
 const { parsePosition } = await import(`${web}/lib/position.js`);
 const { clock, parseTime, utc, zone } = await import(`${web}/lib/time.js`);

@@ -2,7 +2,7 @@
 
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { conditions } from "../../../crates/console/web/lib/cutover.js";
+import { conditions } from "../../../crates/tools/console/web/lib/cutover.js";
 
 /** @param {...string} kinds */
 function states(...kinds) {

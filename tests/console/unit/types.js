@@ -1,7 +1,7 @@
 // Deliberate errors: `tsc` fails if it no longer finds them in calls of `el` and `use`.
 
-import { el, use } from "../../../crates/console/web/lib/element.js";
-import { Name } from "../../../crates/console/web/parts/text.js";
+import { el, use } from "../../../crates/tools/console/web/lib/element.js";
+import { Name } from "../../../crates/tools/console/web/parts/text.js";
 
 export const mistakes = [
   // @ts-expect-error an unknown property of an element

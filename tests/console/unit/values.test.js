@@ -3,7 +3,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 
-const web = "../../../crates/console/web";
+const web = "../../../crates/tools/console/web";
 const { formatJson } = await import(`${web}/lib/json.js`);
 const { readable } = await import(`${web}/lib/text.js`);
 const { hexDump, contentBytes } = await import(`${web}/lib/hex.js`);

@@ -9,7 +9,7 @@ const FAULTY_NOTE: &str = concat!("`docs/none` is for no", "body");
 fn code_after_a_test_item_is_checked() {
     let project = Project::new();
     let source = "#[cfg(test)]\nmod tests;\nuse std::fs::File;\nuse crate::api;\n";
-    project.write("crates/broker/src/lib.rs", &(source.to_owned() + &"\n".repeat(800)));
+    project.write("crates/assembly/broker/src/lib.rs", &(source.to_owned() + &"\n".repeat(800)));
 
     let findings = project.xtask("tidy").output;
     assert!(findings.contains("lib.rs:3: std::fs:: is allowed only"));
