@@ -1,4 +1,4 @@
-//! Report at the end of a run: the failures, the table of times, and `N passed, N failed`.
+//! Report at the end of a run: the table of times, the failures, and `N passed, N failed`.
 
 use std::time::Duration;
 
@@ -51,7 +51,6 @@ pub struct Times {
 pub fn print(mut outcomes: Vec<Outcome>, elapsed: Duration) -> bool {
     outcomes.sort_by_key(|outcome| outcome.times.map(|times| times.start));
     let failed: Vec<_> = outcomes.iter().filter(|outcome| !outcome.verdict.is_success()).collect();
-    failed.iter().copied().filter(|outcome| !outcome.output.is_empty()).for_each(print_failures);
 
     println!("{:<24}{:>8}{:>8}{:>8}  result", "stage", "start", "time", "CPU");
     for Outcome { name, verdict, times, .. } in &outcomes {
@@ -62,6 +61,8 @@ pub fn print(mut outcomes: Vec<Outcome>, elapsed: Duration) -> bool {
     let cpu = outcomes.iter().filter_map(|outcome| outcome.times).map(|times| times.cpu).sum();
     println!("{:<32}{:>8}{:>8}\n", "total", clock(elapsed), clock(cpu));
 
+    // A viewer that shows only the end of the output must still show the cause.
+    failed.iter().copied().filter(|outcome| !outcome.output.is_empty()).for_each(print_failures);
     println!("{} passed, {} failed", outcomes.len() - failed.len(), failed.len());
     failed.is_empty()
 }
@@ -73,6 +74,8 @@ fn clock(duration: Duration) -> String {
 
 fn print_failures(outcome: &Outcome) {
     const MARKS: [&str; 6] = ["FAIL", "TIMEOUT [", "panicked at", "error:", "error[", "✖"];
+    /// These lines only name a failure, and the lines behind them belong to other tests.
+    const SUMMARIES: [&str; 3] = ["... FAILED", "test result: FAILED", "error: test failed"];
     const LINES_PER_FAILURE: usize = 25;
     const LINES_MAX: usize = 100;
     /// A log line begins with its time, in faint text.
@@ -89,7 +92,12 @@ fn print_failures(outcome: &Outcome) {
     };
     let failures = outcome.output.lines().filter(|line| !is_noise(line)).filter(|line| {
         let is_failure = MARKS.iter().any(|mark| line.contains(mark));
-        left = if is_failure { LINES_PER_FAILURE } else { left.saturating_sub(1) };
+        let is_summary = SUMMARIES.iter().any(|mark| line.contains(mark));
+        left = match (is_failure, is_summary) {
+            (true, true) => 1,
+            (true, false) => LINES_PER_FAILURE,
+            (false, _) => left.saturating_sub(1),
+        };
         left > 0
     });
     println!("=== failures of {}", outcome.name);

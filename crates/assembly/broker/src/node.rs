@@ -25,6 +25,7 @@ mod kafka_directory;
 pub(crate) mod measurements;
 pub(crate) mod meta_properties;
 pub(crate) mod metadata_log;
+mod migration;
 mod mount_watch;
 pub(crate) mod planned_dirs;
 pub(crate) mod primary_directory;
@@ -111,12 +112,6 @@ impl Node {
         Arc::clone(&self.registry)
     }
 
-    /// The host at which the other nodes reach a broker.
-    #[must_use]
-    pub fn internal_host(&self, broker: BrokerId) -> Option<String> {
-        Some(self.broker.committed.borrow().image.broker(broker)?.internal.as_ref()?.host.clone())
-    }
-
     /// The catalog of tables.
     #[must_use]
     pub fn table_catalog(&self) -> chronik_features::tables::TableCatalog {
@@ -150,12 +145,6 @@ impl Node {
             self.broker.audit(Kind::Denied, caller.principal.as_str(), caller.address, &denied);
         }
         is_allowed
-    }
-
-    /// Whether all brokers have ReceiveJobs and the APIs that belong to it. Until an upgrade is finished, they may not.
-    #[must_use]
-    pub fn serves_jobs(&self) -> bool {
-        self.broker.has_release_14_level()
     }
 
     /// The `producer_byte_rate` of a user at the HTTP proxy.

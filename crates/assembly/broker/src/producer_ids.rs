@@ -8,7 +8,6 @@
 use std::ops::Range;
 use std::time::Duration;
 
-use chronik_controller::is_assignable;
 use chronik_types::{ErrorCode, ProducerId};
 use tokio::sync::Mutex;
 
@@ -26,8 +25,7 @@ pub(crate) struct ProducerIds {
 impl ProducerIds {
     pub async fn next(&self, broker: &Broker) -> Result<ProducerId, ErrorCode> {
         let mut block = self.block.lock().await;
-        let is_usable = is_assignable(&broker.committed.borrow().image, ProducerId(block.start));
-        if block.is_empty() || !is_usable {
+        if block.is_empty() {
             let deadline = broker.after(BLOCK_TIMEOUT);
             *block = broker.controller.allocate_producer_ids(&broker.options, deadline).await?;
         }

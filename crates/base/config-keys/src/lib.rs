@@ -37,7 +37,7 @@ pub use offset_reset::OffsetReset;
 pub use table_config::{
     PartitionTransform, TableConfig, TableMode, TablePartitioning, TableValueFormat,
 };
-pub use topic::{SCHEMA_FIRST_ID, SCHEMA_REGISTRY_MANAGED, is_schema_key, is_table_key};
+pub use topic::{SCHEMA_FIRST_ID, SCHEMA_REGISTRY_MANAGED, is_table_key};
 pub use topic_config::{
     CleanupPolicy, CrossRackReplication, InvalidTopicConfig, SubjectNameStrategy, TimestampType,
     TopicCompression, TopicConfig, WriteCaching, validate_topic_config, validate_topic_configs,

@@ -26,9 +26,13 @@ impl OffsetReset {
     }
 }
 
-/// Parses `PnDTnHnMn.nS`. Months and years have no fixed length, and are invalid as in Java.
+/// Parses `PnDTnHnMn.nS`. As in Java, larger units are invalid, and only seconds have a fraction.
 fn iso_duration(text: &str) -> Option<Duration> {
     let span = SpanParser::new().parse_span(text).ok()?;
+    let has_other_fraction = text.contains(['.', ',']) && !text.ends_with(['s', 'S']);
+    if text.contains(['w', 'W']) || has_other_fraction {
+        return None;
+    }
     span.to_duration(SpanRelativeTo::days_are_24_hours()).ok()?.try_into().ok()
 }
 
@@ -49,6 +53,7 @@ mod tests {
         {
             assert_eq!(parse(text), None, "{text}");
         }
+        assert_eq!([parse("P1W"), parse("PT1.5H")], [None, None]);
         assert_eq!(OffsetReset::parse("none"), None);
     }
 }

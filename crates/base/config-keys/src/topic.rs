@@ -23,13 +23,7 @@ pub const SCHEMA_REGISTRY_MANAGED: &str = "schema.registry.managed";
 /// The topic key with the lowest ID of new schemas.
 pub const SCHEMA_FIRST_ID: &str = "schema.registry.first.id";
 
-/// Whether this topic key belongs to the schema registry. Releases before 0.6.0 do not know these keys.
-#[must_use]
-pub fn is_schema_key(name: &str) -> bool {
-    name.starts_with("schema.") || name.starts_with("confluent.")
-}
-
-/// Whether this topic key belongs to tables. Releases before 0.11.0 do not know these keys.
+/// Whether this topic key belongs to tables.
 #[must_use]
 pub fn is_table_key(name: &str) -> bool {
     name.starts_with("table.")

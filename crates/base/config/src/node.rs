@@ -357,8 +357,7 @@ pub fn parse(sources: &Sources) -> Result<NodeConfig, Vec<ConfigError>> {
     let tier = tier::resolve(&mut values, &host);
     let tables = tables::resolve(&mut values, &host, &tier);
     let bootstrap_users = bootstrap_users(&mut values);
-    let setup_file =
-        setup::resolve(&mut values, &listeners.all, authorizer.as_ref(), &bootstrap_users);
+    let setup_file = setup::resolve(&mut values, &listeners.all, authorizer.as_ref());
     let config = NodeConfig {
         node_id,
         rack: values.set_text("broker.rack"),

@@ -24,7 +24,7 @@ pub use principals::{
     check_role_name, intended_principal, is_group_or_role,
 };
 pub(crate) use principals::{NAME_BYTES_MAX, is_valid_name};
-pub use roles::{ROLES_LEVEL, RoleEntry, Roles};
+pub use roles::{RoleEntry, Roles};
 pub use ruling::{Inquiry, Ruling};
 
 macro_rules! codes {

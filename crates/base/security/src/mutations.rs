@@ -23,8 +23,6 @@ chronik_types::define_mutations! {
     ignore_denials_of_groups_and_roles;
     /// A user with the name `Group:x` has the rights of that group.
     take_user_names_as_groups;
-    /// Entries of groups apply while nodes of the previous release ignore them.
-    apply_groups_before_level;
     /// A change of a role leaves the fingerprint of the rights as it is.
     omit_roles_from_fingerprint;
     /// A connection keeps a right that it has used once.
@@ -41,7 +39,7 @@ mod tests {
 
     #[test]
     fn every_mutation_is_detected_by_a_test() {
-        let detected_by: [(&str, fn()); 15] = [
+        let detected_by: [(&str, fn()); 14] = [
             (
                 "allow_overrides_deny",
                 acl::tests::a_deny_entry_has_precedence_over_all_allow_entries,
@@ -76,10 +74,6 @@ mod tests {
             (
                 "take_user_names_as_groups",
                 acl::tests::teams::a_name_with_another_type_gains_nothing,
-            ),
-            (
-                "apply_groups_before_level",
-                acl::tests::teams::entries_of_groups_apply_from_their_level_on,
             ),
             (
                 "omit_roles_from_fingerprint",

@@ -20,7 +20,7 @@ mod scram_message;
 mod token;
 mod token_keys;
 
-pub use client::{ClientCredentials, ClientExchange, InvalidServer, SaltedPassword};
+pub use client::{ClientCredentials, ClientExchange, InvalidServer};
 pub use http::{HttpCredentials, HttpLogin, Password};
 pub use login::{FrameKind, Login, LoginResponse, RequestKind, Session};
 pub use login_parameters::{InvalidParameter, LoginParameters};

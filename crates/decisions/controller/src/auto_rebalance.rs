@@ -24,13 +24,11 @@ use chronik_metadata::{ConfigResource, MetadataImage};
 use chronik_planner::{Broker, Goal, Partition, State};
 use chronik_types::{BrokerId, Monotonic};
 
-use crate::features::{MAINTENANCE_LEVEL, OPERATIONS_LEVEL, RECORD_VERSION};
 use crate::handlers::{
     AlterPartitionReassignments, ReassignPartition, config_record, reassign_all,
 };
 use crate::metadata_update::MetadataUpdate;
 use crate::options::Options;
-use crate::partition_change::TopicRules;
 
 /// The key of a broker that contains its [`RebalanceState`].
 pub const REBALANCE_STATE: &str = "auto.partition.rebalance.state";
@@ -93,7 +91,6 @@ pub(crate) fn on_new_broker(options: &Options, update: &mut MetadataUpdate, id: 
 
 fn is_enabled(options: &Options, image: &MetadataImage) -> bool {
     options.dynamic_flag(image, "auto.partition.rebalance.enable")
-        && image.feature(RECORD_VERSION) >= Some(OPERATIONS_LEVEL)
 }
 
 /// Whether moves that the controller has started are in progress.
@@ -101,14 +98,6 @@ fn is_enabled(options: &Options, image: &MetadataImage) -> bool {
 pub fn has_automatic_moves(image: &MetadataImage) -> bool {
     let mut states = image.brokers().filter_map(|broker| RebalanceState::of(image, broker.id));
     states.any(|state| state != RebalanceState::Waiting)
-}
-
-/// A broker of an earlier release would copy at full speed, so no move starts during a rolling upgrade.
-fn all_brokers_limit_moves(image: &MetadataImage) -> bool {
-    image.brokers().filter(|broker| broker.is_active()).all(|broker| {
-        let mut supported = broker.features.iter();
-        supported.any(|feature| feature.name == RECORD_VERSION && feature.max >= MAINTENANCE_LEVEL)
-    })
 }
 
 impl AutoRebalance {
@@ -136,7 +125,7 @@ impl AutoRebalance {
         if finish_moves(update) {
             return true;
         }
-        if !is_enabled(options, update.image()) || !all_brokers_limit_moves(update.image()) {
+        if !is_enabled(options, update.image()) {
             return false;
         }
 
@@ -225,7 +214,7 @@ fn fill_waiting_brokers(options: &Options, update: &mut MetadataUpdate) {
     let state = |id| {
         if used.contains(&id) && !image.is_cordoned(id) { State::Active } else { State::Absent }
     };
-    let moves = plan(options, image, state, Goal::Even);
+    let moves = plan(image, state, Goal::Even);
     let state = match moves.len() {
         0 => None,
         1..=MOVES_MAX => Some(RebalanceState::Moving),
@@ -244,7 +233,7 @@ fn replace_dead_brokers(options: &Options, update: &mut MetadataUpdate, dead: &B
         false if dead.contains(&id) => State::Leaving,
         false => State::Absent,
     };
-    let moves = plan(options, &image, state, Goal::Required);
+    let moves = plan(&image, state, Goal::Required);
     if moves.is_empty() {
         return;
     }
@@ -260,7 +249,6 @@ fn replace_dead_brokers(options: &Options, update: &mut MetadataUpdate, dead: &B
 
 /// The moves that keep the number of replicas and have a leader to copy from. The controller does not know sizes.
 fn plan(
-    options: &Options,
     image: &MetadataImage,
     state: impl Fn(BrokerId) -> State,
     goal: Goal,
@@ -274,14 +262,13 @@ fn plan(
     let mut names = Vec::new();
     let mut partitions = Vec::new();
     for (number, topic) in image.topics_by_name().enumerate() {
-        let rules = TopicRules::of(options, image, topic);
         for (index, partition) in
             topic.partitions.iter().filter(|(_, partition)| image.is_active(partition.leader))
         {
             let mut replicas = partition.replicas.to_wire();
             replicas.retain(|id| !partition.removing_replicas().contains(&BrokerId(*id)));
             names.push((&topic.name, index, replicas.len()));
-            let is_fixed = partition.is_reassigning() || rules.blocks_writes_during_move(partition);
+            let is_fixed = partition.is_reassigning();
             partitions.push(Partition { topic: number, replicas, is_fixed, ..Default::default() });
         }
     }

@@ -1,5 +1,4 @@
-//! Leader balancing: moves leaderships back to preferred leaders (`auto.leader.rebalance.enable`) and
-//! elects leaders for partitions without one where any replica can be elected.
+//! Leader balancing: moves leaderships back to preferred leaders (`auto.leader.rebalance.enable`).
 
 use chronik_metadata::record::Change;
 
@@ -19,23 +18,19 @@ pub(crate) fn run_round(options: &Options, update: &mut MetadataUpdate) -> bool 
     for topic in image.topics() {
         let mut rules = None;
         for (number, partition) in topic.partitions.iter() {
-            let election = if !partition.has_leader() {
-                Election::Unclean
-            } else if partition.leader != partition.preferred_leader()
-                && image
-                    .broker(partition.preferred_leader())
-                    .is_some_and(|it| !it.disk_stalled && !it.is_excluded_or_returning())
-            {
-                Election::Preferred
-            } else {
-                continue;
+            let preferred = partition.preferred_leader();
+            let is_elsewhere = partition.has_leader() && partition.leader != preferred;
+            let can_return = || {
+                let broker = image.broker(preferred);
+                broker.is_some_and(|it| !it.disk_stalled && !it.is_excluded_or_returning())
             };
-            let rules = *rules.get_or_insert_with(|| TopicRules::of(options, &image, topic));
-            if election == Election::Unclean && !rules.elects_any_replica() {
+            if !is_elsewhere || !can_return() {
                 continue;
             }
+
+            let rules = *rules.get_or_insert_with(|| TopicRules::of(options, &image, topic));
             let change = PartitionChangeBuilder::new(partition, rules, &is_acceptable)
-                .election(election)
+                .election(Election::Preferred)
                 .build(topic, number);
             if let Some(change) = change {
                 update.push(Change::PartitionChange(change));

@@ -99,9 +99,8 @@ pub(crate) fn unfence(
     has_crashed: bool,
 ) {
     update.push(Change::UnfenceBroker(BrokerIdAndEpoch { broker_id: id.0, broker_epoch: epoch.0 }));
-    let compares = has_crashed && unclean_recovery::is_enabled(update.image());
     let is_affected = |_: &Topic, partition: &Partition| {
-        let is_compared = compares && partition.replicas.len() > 1;
+        let is_compared = has_crashed && unclean_recovery::compares_logs(partition.replicas.len());
         !partition.has_leader() && partition.replicas.contains(&id) && !is_compared
     };
     change_partitions(options, update, is_affected, |_, replica| replica == id, |_, change| change);

@@ -10,19 +10,14 @@ use chronik_config_keys::{
     ConfigKey, ConfigMap, DynamicScope, Layers, WriteCaching, broker_key, listener_key,
     validate_group_configs, validate_topic_configs,
 };
-use chronik_metadata::{
-    ConfigResource, ELR_FEATURE, MetadataImage, RECORD_VERSION, RELEASE_14_LEVEL,
-};
+use chronik_metadata::{ConfigResource, ELR_FEATURE, MetadataImage};
 use chronik_types::{ErrorCode, MinIsr};
 
 use crate::error::ApiError;
-use crate::features::{check_level, check_recovery_level};
 use crate::internal_topics::is_internal;
 use crate::options::Options;
 use crate::topic_name::validate_topic_name;
-use crate::{cross_rack, default_min_isr, deletions, schema_topic};
-
-const COPY_HEADERS: &str = "errors.deadletterqueue.copy.headers.enable";
+use crate::{cross_rack, default_min_isr, schema_topic};
 
 /// Kafka's limit: some messages encode the length of a value in 16 bits.
 const VALUE_CHARS_MAX: usize = i16::MAX as usize;
@@ -34,7 +29,6 @@ pub(crate) fn check_configs(
     resource: &ConfigResource,
     configs: &ConfigMap,
 ) -> Result<(), ApiError> {
-    deletions::check_protection_level(image, resource, configs)?;
     cross_rack::check_configs(options, image, resource, configs)?;
 
     let changed = || {
@@ -55,20 +49,9 @@ pub(crate) fn check_configs(
             schema_topic::check_configs(image, name, topic.partitions.len(), configs)
         }
         // The node that forwards the change checks the ID, because the image has no controllers.
-        ConfigResource::Broker(_) => {
-            check_broker_configs(&changed(), true)?;
-            check_static_values_for_old_brokers(options, image, &changed())?;
-            check_caching_level(image, configs)
-        }
-        ConfigResource::DefaultBroker => {
-            check_broker_configs(&changed(), false)?;
-            check_caching_level(image, configs)
-        }
+        ConfigResource::Broker(_) => check_broker_configs(&changed(), true),
+        ConfigResource::DefaultBroker => check_broker_configs(&changed(), false),
         ConfigResource::Group(_) | ConfigResource::ClientMetrics(_) => {
-            // An older partition leader would write dead letters without the headers.
-            if changed().contains_key(COPY_HEADERS) {
-                check_level(image, RELEASE_14_LEVEL, COPY_HEADERS).map_err(invalid_config)?;
-            }
             let check = |layers: Layers<'_>| validate_group_configs(&layers, &changed());
             options.with_layers(image, configs, check).map_err(invalid_config)
         }
@@ -83,7 +66,7 @@ fn check_topic_configs(
     configs: &ConfigMap,
 ) -> Result<(), ApiError> {
     options.with_layers(image, configs, |layers| check_topic_values(&layers))?;
-    check_topic_caching(image, topic, configs)
+    check_topic_caching(topic, configs)
 }
 
 /// Checks that do not depend on the topic name. The topic layer of `layers` is the new configuration.
@@ -98,26 +81,12 @@ pub(crate) fn check_topic_values(layers: &Layers<'_>) -> Result<(), ApiError> {
 }
 
 /// Rejects `write.caching` for internal topics: coordinators must not lose acknowledged records.
-pub(crate) fn check_topic_caching(
-    image: &MetadataImage,
-    topic: &str,
-    configs: &ConfigMap,
-) -> Result<(), ApiError> {
+pub(crate) fn check_topic_caching(topic: &str, configs: &ConfigMap) -> Result<(), ApiError> {
     if write_caching(configs) != WriteCaching::Off && is_internal(topic) {
         let message = format!("The internal topic {topic} cannot use write.caching.");
         return Err(invalid_config(message));
     }
-    check_caching_level(image, configs)
-}
-
-/// Older nodes do not know `write.caching=all`.
-fn check_caching_level(image: &MetadataImage, configs: &ConfigMap) -> Result<(), ApiError> {
-    match write_caching(configs) {
-        WriteCaching::All => {
-            check_recovery_level(image, "write.caching=all").map_err(invalid_config)
-        }
-        WriteCaching::Off | WriteCaching::Leader => Ok(()),
-    }
+    Ok(())
 }
 
 fn write_caching(configs: &ConfigMap) -> WriteCaching {
@@ -186,20 +155,6 @@ pub fn check_static_value(file: &ConfigMap, name: &str, value: &str) -> Result<(
     }
 }
 
-/// Brokers before 0.14.0 leave [`check_static_value`] to the controller.
-fn check_static_values_for_old_brokers(
-    options: &Options,
-    image: &MetadataImage,
-    configs: &ConfigMap,
-) -> Result<(), ApiError> {
-    if image.feature(RECORD_VERSION) >= Some(RELEASE_14_LEVEL) {
-        return Ok(());
-    }
-    configs
-        .iter()
-        .try_for_each(|(name, value)| check_static_value(&options.static_config, name, value))
-}
-
 fn needs_restart(name: &str) -> ApiError {
     let message = format!(
         "{name} cannot be changed dynamically. Set it in the configuration file of the broker and \
@@ -231,37 +186,4 @@ pub(crate) fn check_min_isr(
         _ => return Ok(()),
     };
     Err(ApiError::new(ErrorCode::InvalidConfig, message))
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-    use crate::features::RECOVERY_LEVEL;
-    use crate::testing::{Cluster, map};
-
-    #[test]
-    fn write_caching_on_all_replicas_requires_a_finished_upgrade() {
-        for level in [RECOVERY_LEVEL - 1, RECOVERY_LEVEL] {
-            let mut cluster = Cluster::with_features(&[], vec![(RECORD_VERSION.to_owned(), level)]);
-            cluster.start(1, None);
-            cluster.create_on(1, &[1]);
-            let broker = ConfigResource::Broker(chronik_types::BrokerId(1));
-            for resource in
-                [ConfigResource::Topic("t1".into()), broker, ConfigResource::DefaultBroker]
-            {
-                let check = |value| {
-                    let configs = map(&[("write.caching", value)]);
-                    check_configs(
-                        cluster.controller.options(),
-                        &cluster.committed,
-                        &resource,
-                        &configs,
-                    )
-                };
-                assert_eq!(check("True"), Ok(()));
-                assert_eq!(check(" ALL").is_ok(), level == RECOVERY_LEVEL, "{resource:?}");
-                assert!(check("leader").is_err());
-            }
-        }
-    }
 }

@@ -10,9 +10,9 @@ use crate::acknowledged::acknowledged;
 use crate::auto_rebalance::AutoRebalance;
 use crate::default_replicas::{ExpectedBrokers, Voter};
 use crate::durability::{Durability, Release, required};
-use crate::features::{AUTHORS_LEVEL, RECORD_VERSION};
 use crate::handlers::Handlers;
 use crate::metadata_update::MetadataUpdate;
+use crate::migration::{self, MigrationRefusal, check_migration};
 use crate::mutation_quota::MutationQuotas;
 use crate::options::Options;
 use crate::proposals::Proposals;
@@ -140,6 +140,21 @@ impl Controller {
         self.auto_rebalance = AutoRebalance::new(now);
     }
 
+    /// Adds the migration of an earlier release's metadata to the next batch. `members` is the number of voters and
+    /// observers of the quorum.
+    ///
+    /// # Errors
+    /// See [`MigrationRefusal`]. The controller must then handle no request.
+    pub fn migrate(&mut self, members: usize) -> Result<(), MigrationRefusal> {
+        let Some(proposals) = self.proposals.as_mut() else { return Ok(()) };
+        check_migration(&self.options, &self.speculative, members)?;
+
+        let mut update = MetadataUpdate::new(std::mem::take(&mut self.speculative));
+        migration::migrate(&self.options, &mut update);
+        add_to_batch(proposals, &mut self.speculative, update, Durability::Committed);
+        Ok(())
+    }
+
     /// Sets the last contact with the previous quorum leader, right after the first activation in a
     /// term. If that node is a broker, its session starts at the last contact, but at least half of the
     /// session timeout remains, so that a former leader that is still running can send a heartbeat to
@@ -222,9 +237,7 @@ impl Controller {
         if !validate_only {
             let start = proposals.record_count();
             add_to_batch(proposals, &mut self.speculative, update, durability);
-            if let Some((principal, time)) = author
-                && self.speculative.feature(RECORD_VERSION) >= Some(AUTHORS_LEVEL)
-            {
+            if let Some((principal, time)) = author {
                 proposals.set_author(start, principal, time);
             }
         }

@@ -1,11 +1,10 @@
 //! Validation of `cross.rack.replication`.
 
 use chronik_config_keys::{ConfigMap, CrossRackReplication, SCHEMA_REGISTRY_MANAGED};
-use chronik_metadata::{ConfigResource, MetadataImage, RELEASE_14_LEVEL};
+use chronik_metadata::{ConfigResource, MetadataImage};
 use chronik_types::ErrorCode;
 
 use crate::error::ApiError;
-use crate::features::check_level;
 use crate::internal_topics::is_internal;
 use crate::options::Options;
 use crate::schema_topic::is_managed_by;
@@ -25,8 +24,6 @@ pub(crate) fn check_configs(
         return Ok(());
     }
 
-    // An older controller would refuse each later change of a topic with a key that it does not know.
-    check_level(image, RELEASE_14_LEVEL, KEY).map_err(invalid)?;
     if new == CrossRackReplication::Direct {
         return Ok(());
     }
@@ -55,13 +52,12 @@ fn invalid(message: String) -> ApiError {
 
 #[cfg(test)]
 mod tests {
-    use chronik_metadata::RECORD_VERSION;
 
     use super::*;
     use crate::testing::{Cluster, map};
 
-    fn refusal(level: i16, has_store: bool, resource: &ConfigResource, value: &str) -> String {
-        let cluster = Cluster::with_features(&[], vec![(RECORD_VERSION.to_owned(), level)]);
+    fn refusal(has_store: bool, resource: &ConfigResource, value: &str) -> String {
+        let cluster = Cluster::new_cluster(&[]);
         let mut options = cluster.controller.options().clone();
         if has_store {
             options.static_config = map(&[("remote.log.storage.url", "s3://b")]).into();
@@ -71,22 +67,18 @@ mod tests {
     }
 
     #[test]
-    fn the_store_needs_a_url_and_a_finished_upgrade() {
+    fn the_store_needs_a_url() {
         let broker = ConfigResource::Broker(chronik_types::BrokerId(1));
         for resource in [ConfigResource::Topic("t".into()), broker, ConfigResource::DefaultBroker] {
-            assert_eq!(refusal(RELEASE_14_LEVEL, true, &resource, "store"), "");
-            assert_eq!(refusal(RELEASE_14_LEVEL, false, &resource, "direct"), "");
-            assert!(refusal(RELEASE_14_LEVEL, false, &resource, "store").contains("storage.url"));
-            for value in ["store", "direct"] {
-                let message = refusal(RELEASE_14_LEVEL - 1, true, &resource, value);
-                assert!(message.contains("finish-upgrade"), "{message}");
-            }
+            assert_eq!(refusal(true, &resource, "store"), "");
+            assert_eq!(refusal(false, &resource, "direct"), "");
+            assert!(refusal(false, &resource, "store").contains("storage.url"));
         }
     }
 
     #[test]
     fn internal_topics_are_replicated_directly() {
         let offsets = ConfigResource::Topic("__consumer_offsets".into());
-        assert!(refusal(RELEASE_14_LEVEL, true, &offsets, "store").contains("internal topic"));
+        assert!(refusal(true, &offsets, "store").contains("internal topic"));
     }
 }

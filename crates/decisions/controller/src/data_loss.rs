@@ -14,7 +14,7 @@
 use std::collections::BTreeSet;
 
 use chronik_metadata::record::{Change, PartitionChange};
-use chronik_metadata::{MetadataImage, Partition, RECORD_VERSION, RELEASE_15_LEVEL, Topic};
+use chronik_metadata::{MetadataImage, Partition, Topic};
 use chronik_types::{BrokerId, TopicId, TopicPartition};
 
 use crate::metadata_update::MetadataUpdate;
@@ -82,11 +82,6 @@ impl BrokerLoss {
     }
 }
 
-/// Whether all nodes can read the mark.
-pub(crate) fn is_recorded(image: &MetadataImage) -> bool {
-    image.feature(RECORD_VERSION) >= Some(RELEASE_15_LEVEL)
-}
-
 /// The replicas that have every committed record, according to the metadata.
 pub(crate) fn claims(partition: &Partition) -> impl Iterator<Item = BrokerId> {
     partition.isr.iter().chain(partition.elr()).copied()
@@ -94,7 +89,7 @@ pub(crate) fn claims(partition: &Partition) -> impl Iterator<Item = BrokerId> {
 
 /// Marks a partition whose loss changes neither its leader nor its replicas.
 pub(crate) fn report(update: &mut MetadataUpdate, tp: TopicPartition) {
-    if is_recorded(update.image()) {
+    if update.image().has_current_level() {
         set_mark(update, tp, true);
     }
 }

@@ -7,13 +7,10 @@
 //! - A value that an operator has set for the cluster stays, whatever the files say.
 //! - Otherwise the highest value in the files of the brokers and of the active controller applies.
 //! - The value is lowered or removed only when each registered broker has reported its file.
-//! - Below [`RELEASE_15_LEVEL`], a value is always stored, and never follows the files.
+//! - Until the upgrade is finished, a value is always stored, and never follows the files.
 
 use chronik_metadata::record::{BrokerIds, Change, PartitionChange};
-use chronik_metadata::{
-    ConfigResource, DefaultMinIsr, ELR_FEATURE, MetadataImage, MinIsrRule, RECORD_VERSION,
-    RELEASE_15_LEVEL,
-};
+use chronik_metadata::{ConfigResource, DefaultMinIsr, ELR_FEATURE, MetadataImage, min_isr};
 use chronik_types::MinIsr;
 
 use crate::file_settings::{FileSettings, ReportedFiles, set_applied};
@@ -24,12 +21,12 @@ use crate::options::Options;
 /// Whether the cluster has stored the value 1, although no operator is known to have set it.
 #[must_use]
 pub fn has_implicit_minimum_of_one(image: &MetadataImage) -> bool {
-    stored(image) == Some(1) && (is_from_files(image) || !is_upgraded(image))
+    stored(image) == Some(1) && (is_from_files(image) || !image.has_current_level())
 }
 
 /// Whether a request may remove the stored value. One from the files would return at once.
 pub(crate) fn can_remove(image: &MetadataImage) -> bool {
-    is_upgraded(image) && !is_from_files(image)
+    image.has_current_level() && !is_from_files(image)
 }
 
 /// Notes that a request has changed these keys of `resource`. Its value is explicit, also if it equals that of the files.
@@ -51,7 +48,7 @@ pub(crate) fn on_new_levels(
 ) {
     let image = update.image().clone();
     // Earlier releases stored a 1 in each new cluster. It stays only if a file turns out to state it.
-    if is_upgraded(&image) && has_implicit_minimum_of_one(before) {
+    if image.has_current_level() && has_implicit_minimum_of_one(before) {
         set_applied(update, MinIsr::KEY, Some(1));
     }
     if !has_elr(&image) {
@@ -66,7 +63,7 @@ pub(crate) fn on_new_levels(
 
     if stored(&image).is_none() {
         let stated = stated_in(FileSettings::of(options));
-        if !is_upgraded(&image) {
+        if !image.has_current_level() {
             store(options, update, stated.or(Some(1)));
         } else if !has_elr(before) {
             store(options, update, stated);
@@ -78,7 +75,7 @@ pub(crate) fn on_new_levels(
 pub(crate) fn follow_files(options: &Options, files: &ReportedFiles, update: &mut MetadataUpdate) {
     let image = update.image();
     let current = stored(image);
-    let is_unset = current.is_none() && is_upgraded(image) && has_elr(image);
+    let is_unset = current.is_none() && image.has_current_level() && has_elr(image);
     if !is_unset && !is_from_files(image) {
         return;
     }
@@ -117,11 +114,10 @@ fn value_of_files(
 /// Whether a partition that accepts `acks=all` would have too few in-sync replicas with this stored value.
 fn blocks_writes(options: &Options, image: &MetadataImage, value: Option<usize>) -> bool {
     let wanted = DefaultMinIsr(value.map_or(MinIsr::Unset, MinIsr::Set));
-    let rule = MinIsrRule::of(image);
     let current = options.default_min_isr(image);
     image.partitions().any(|(topic, _, partition)| {
         let is_enough = |default: DefaultMinIsr| {
-            partition.isr.len() >= rule.minimum(default.of(topic), partition)
+            partition.isr.len() >= min_isr::minimum(default.of(topic), partition)
         };
         is_enough(current) && !is_enough(wanted)
     })
@@ -134,18 +130,17 @@ fn store(options: &Options, update: &mut MetadataUpdate, value: Option<usize>) {
     }
     let text = value.map(|value| value.to_string());
     update.push(config_record(&ConfigResource::DefaultBroker, MinIsr::KEY, text.as_ref()));
-    if is_upgraded(update.image()) {
+    if update.image().has_current_level() {
         set_applied(update, MinIsr::KEY, value);
     }
 
     // A leader that meets the new minimum acknowledges records that the eligible replicas lack. Elsewhere they stay
     // complete, so a cluster that restarts with changed files keeps its candidates.
     let image = update.image().clone();
-    let rule = MinIsrRule::of(&image);
     let default = options.default_min_isr(&image);
     let with_eligible = image.partitions().filter(|(_, _, partition)| !partition.elr().is_empty());
     for (topic, number, partition) in with_eligible {
-        if partition.isr.len() >= rule.minimum(default.of(topic), partition) {
+        if partition.isr.len() >= min_isr::minimum(default.of(topic), partition) {
             update.push(Change::PartitionChange(PartitionChange {
                 topic_id: topic.id.into(),
                 partition: number,
@@ -167,10 +162,6 @@ fn stated_in(file: FileSettings) -> Option<usize> {
 fn is_from_files(image: &MetadataImage) -> bool {
     let applied = image.applied_default(MinIsr::KEY);
     applied.is_some() && applied == stored(image)
-}
-
-fn is_upgraded(image: &MetadataImage) -> bool {
-    image.feature(RECORD_VERSION) >= Some(RELEASE_15_LEVEL)
 }
 
 fn has_elr(image: &MetadataImage) -> bool {

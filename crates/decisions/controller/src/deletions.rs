@@ -12,16 +12,14 @@
 
 use std::sync::Arc;
 
-use chronik_config_keys::{ConfigMap, Value};
-use chronik_metadata::RELEASE_14_LEVEL;
+use chronik_config_keys::Value;
 use chronik_metadata::record::{self, Change, Forget, RemoveTopic, SavedState, TopicDefinition};
-use chronik_metadata::{ConfigResource, DeletedTopic, MetadataImage, Topic};
+use chronik_metadata::{DeletedTopic, MetadataImage, Topic};
 use chronik_tier::{catalog, undo};
 use chronik_types::internal_topics::CONSUMER_OFFSETS;
 use chronik_types::{ErrorCode, Timestamp, TopicId, TopicPartition};
 
 use crate::error::ApiError;
-use crate::features::{MAINTENANCE_LEVEL, RECORD_VERSION, check_level};
 use crate::internal_topics::is_internal;
 use crate::metadata_update::MetadataUpdate;
 use crate::mirrors;
@@ -32,25 +30,13 @@ const PROTECTION: &str = "deletion.protection";
 /// The principal of a client, and the time of its request.
 pub(crate) type Author<'a> = (&'a str, Timestamp);
 
-/// Checks that all nodes can restore a single topic.
-///
-/// # Errors
-/// The remedy.
-pub fn check_undo_level(image: &MetadataImage) -> Result<(), ApiError> {
-    check_level(image, MAINTENANCE_LEVEL, "The restore of a topic")
-        .map_err(|message| ApiError::new(ErrorCode::UnsupportedVersion, message))
-}
-
 /// The defaults that keep a deletion from losing a topic. A broker describes them to its clients from its own file,
 /// so they must also apply if the file of a separate controller lacks them.
 pub const SAFEGUARD_KEYS: [&str; 2] = [PROTECTION, "remote.log.backup.enable"];
 
-/// Those of [`SAFEGUARD_KEYS`] that the file of this node turns on, if the controller can take them.
+/// Those of [`SAFEGUARD_KEYS`] that the file of this node turns on.
 #[must_use]
-pub fn safeguards(options: &Options, image: &MetadataImage) -> Vec<String> {
-    if image.feature(RECORD_VERSION) < Some(RELEASE_14_LEVEL) {
-        return Vec::new();
-    }
+pub fn safeguards(options: &Options) -> Vec<String> {
     SAFEGUARD_KEYS.into_iter().filter(|key| options.flag(key)).map(str::to_owned).collect()
 }
 
@@ -89,22 +75,6 @@ pub fn check_unprotected(
     Err(ApiError::new(ErrorCode::PolicyViolation, message))
 }
 
-/// Refuses a new protection that the controller of an earlier release would ignore.
-pub(crate) fn check_protection_level(
-    image: &MetadataImage,
-    resource: &ConfigResource,
-    configs: &ConfigMap,
-) -> Result<(), ApiError> {
-    if configs
-        .get(PROTECTION)
-        .is_none_or(|new| image.configs(resource).get(PROTECTION) == Some(new))
-    {
-        return Ok(());
-    }
-    check_level(image, MAINTENANCE_LEVEL, PROTECTION)
-        .map_err(|message| ApiError::new(ErrorCode::InvalidConfig, message))
-}
-
 /// Whether the deletion of a topic begins with its closing.
 #[must_use]
 pub fn is_saved_at_deletion(options: &Options, image: &MetadataImage, topic: &Topic) -> bool {
@@ -112,10 +82,7 @@ pub fn is_saved_at_deletion(options: &Options, image: &MetadataImage, topic: &To
     let is_copy = topic.written_by().is_some()
         || image.running_restore().is_some()
         || image.is_restoring(topic.id);
-    if is_copy
-        || is_internal(&topic.name)
-        || image.feature(RECORD_VERSION) < Some(MAINTENANCE_LEVEL)
-    {
+    if is_copy || is_internal(&topic.name) {
         return false;
     }
 

@@ -20,9 +20,6 @@ use chronik_metadata::{BatchId, MetadataImage, Partition, Topic};
 use chronik_types::{BrokerId, TopicPartition};
 
 use crate::broker_lifecycle::change_partitions;
-use crate::features::{
-    CORDON_LEVEL, MAINTENANCE_LEVEL, OPERATIONS_LEVEL, RECORD_VERSION, RECOVERY_LEVEL,
-};
 use crate::handlers::BrokerHeartbeat;
 use crate::metadata_update::MetadataUpdate;
 use crate::mutations;
@@ -86,13 +83,9 @@ pub(crate) fn apply(
     heartbeat: &BrokerHeartbeat,
 ) {
     let id = heartbeat.broker_id;
-    let level = update.image().feature(RECORD_VERSION);
-    let full = heartbeat.disk_full && level >= Some(OPERATIONS_LEVEL);
+    let BrokerHeartbeat { disk_full: full, cordoned, ignores_case, .. } = *heartbeat;
     let stalled = (heartbeat.disk_stalled || heartbeat.disk_was_stalled)
-        && level >= Some(RECOVERY_LEVEL)
         && !mutations::ignore_stalled_disks();
-    let cordoned = heartbeat.cordoned && level >= Some(CORDON_LEVEL);
-    let ignores_case = heartbeat.ignores_case && level >= Some(MAINTENANCE_LEVEL);
 
     let Some(known) = update.image().broker(id) else { return };
     let record = BrokerDisk { full, stalled, cordoned, ignores_case, ..known.disk_record() };
@@ -274,15 +267,5 @@ pub(crate) mod tests {
         assert!(cluster.propose_isr(partition, &[1, 2, 3]).is_err());
         cluster.fence(2);
         cluster.join(partition, 3);
-    }
-
-    #[test]
-    fn nothing_is_recorded_before_the_upgrade_is_finished() {
-        let mut cluster = Cluster::with_features(&[], vec![(RECORD_VERSION.to_owned(), 2)]);
-        cluster.start(1, None);
-        fill(&mut cluster, 1);
-        assert!(cluster.committed.accepts_records(BrokerId(1)));
-        stall(&mut cluster, 1);
-        assert!(cluster.committed.accepts_records(BrokerId(1)));
     }
 }

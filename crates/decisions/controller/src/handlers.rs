@@ -29,13 +29,13 @@ mod transfer_leadership;
 mod unregister_broker;
 mod update_features;
 
-pub use allocate_producer_ids::{AllocateProducerIds, is_assignable, unassigned_producer_ids};
+pub use allocate_producer_ids::{AllocateProducerIds, unassigned_producer_ids};
 pub use alter_client_quotas::{AlterClientQuotas, QuotaChanges};
 pub(crate) use alter_configs::record as config_record;
 pub use alter_configs::{
     AlterConfigs, AlterConfigsResult, ConfigChange, IncrementalAlterConfigs, ResourceName,
 };
-pub use alter_console_session::{AlterConsoleSession, CONSOLE_SESSIONS_LEVEL, SessionVersion};
+pub use alter_console_session::{AlterConsoleSession, SessionVersion};
 pub use alter_mirror::{
     AlterMirror, CopiedQuota, CopiedTopic, Declaration, ExemptionMarks, LEADER_EPOCH_STEP,
     MirrorChange, PartitionFact, PartitionReport, Refusals, is_of_moved_topic,
@@ -48,7 +48,7 @@ pub(crate) use alter_partition_reassignments::handle as reassign_all;
 pub use alter_partition_reassignments::{
     AlterPartitionReassignments, ReassignPartition, ReassignResult,
 };
-pub use alter_role::{AlterRole, RoleAction, check_roles_level};
+pub use alter_role::{AlterRole, RoleAction};
 pub use alter_scram_credentials::{AlterScramCredentials, ScramChange};
 pub use alter_table::{AlterTable, TableChange};
 pub use alter_tier::{

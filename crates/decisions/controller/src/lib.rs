@@ -35,6 +35,7 @@
 //!   brokers whose sessions have expired.
 //! - Metadata responses to clients take topics from [`Controller::acknowledged`] and everything else
 //!   from the committed image, never from the speculative image.
+//! - Right after each activation, the driver calls [`Controller::migrate`].
 //! - First start: when the committed image has no cluster ID after the activation, the driver handles
 //!   a [`Request::Bootstrap`].
 //!
@@ -70,6 +71,7 @@ mod file_settings;
 mod handlers;
 mod internal_topics;
 mod metadata_update;
+mod migration;
 mod mirrors;
 mod mutation_quota;
 mod mutations;
@@ -101,18 +103,14 @@ pub use controller::{Controller, NotActive, Outcome};
 pub use default_min_isr::has_implicit_minimum_of_one;
 pub use default_replicas::{AWAITS_BROKERS, Voter, unset_replication_factor};
 pub use deletions::{
-    SAFEGUARD_KEYS, check_undo_level, check_unprotected, is_protected, is_saved,
-    is_saved_at_deletion, safeguards,
+    SAFEGUARD_KEYS, check_unprotected, is_protected, is_saved, is_saved_at_deletion, safeguards,
 };
 pub use disk_faults::disks_allow_in_isr;
 pub use durability::{Durability, LeaderGate, MetadataAcks, Release};
 pub use error::ApiError;
 pub use features::{
-    ADDRESS_RANGES_LEVEL, CALLERS_LEVEL, CLUSTER_RANGE_LEVEL, CORDON_LEVEL, FEATURES,
-    JOURNAL_2_LEVEL, JOURNAL_4_LEVEL, MAINTENANCE_LEVEL, MIRRORS_LEVEL, OPERATIONS_LEVEL,
-    PACKED_LEVEL, RECORD_VERSION, RECOVERY_LEVEL, RELEASE_14_LEVEL, RELEASE_15_LEVEL, ROLES_LEVEL,
-    SCHEMAS_LEVEL, SupportedFeature, TABLES_2_LEVEL, TIER_LEVEL, check_recovery_level,
-    initial_features, protocol_version, supported_features,
+    CURRENT_LEVEL, FEATURES, PREVIOUS_LEVEL, RECORD_VERSION, SupportedFeature, initial_features,
+    protocol_version, supported_features,
 };
 pub use file_settings::FileSettings;
 pub use handlers::*;
@@ -120,19 +118,17 @@ pub use internal_topics::{
     audit_log, consumer_offsets, event_log, is_internal, replication_factor_key, schemas,
     share_group_state, transaction_state,
 };
-pub use mirrors::{
-    check_may_lose_records, check_mirror_name, check_mirrors_level, check_moves_level,
-    read_only_message,
-};
+pub use migration::{MigrationRefusal, check_migration};
+pub use mirrors::{check_may_lose_records, check_mirror_name, read_only_message};
 pub use mutation_quota::MutatingClient;
 pub use options::Options;
 pub use overridden_settings::{OverriddenSetting, StoredIn, overridden_settings};
 pub use quorum_recovery::{RecoveredImage, recover_image};
 pub use request::{Context, Request, Response};
 pub use request_bytes::REQUEST_BYTES_MAX;
-pub use schema_topic::{GIVE_BACK, check_schemas_level, is_managed, is_managed_by};
+pub use schema_topic::{GIVE_BACK, is_managed, is_managed_by};
 pub use slow_disks::{RETURN_WAIT_MAX, SLOW_SYNC_TIME};
 pub use stop_check::{StopOutage, outages_of_stop, required_in_sync};
 pub use tables::has_running_table;
-pub use tiers::{check_tier_level, is_compacted};
+pub use tiers::is_compacted;
 pub use topic_name::{InvalidTopicName, validate_topic_name};

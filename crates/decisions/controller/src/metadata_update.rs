@@ -3,8 +3,6 @@
 use chronik_metadata::record::{Change, PartitionChangesBuilder};
 use chronik_metadata::{MetadataImage, MetadataRecord};
 
-use crate::features::{PACKED_LEVEL, RECORD_VERSION};
-
 /// This many consecutive changes of partitions have records of their own, which operators can read.
 const SEPARATE_CHANGES_MAX: usize = 4;
 
@@ -55,7 +53,6 @@ impl MetadataUpdate {
         let is_change = |it: &MetadataRecord| matches!(it.change, Some(Change::PartitionChange(_)));
         let last = self.records.last_chunk::<SEPARATE_CHANGES_MAX>();
         last.is_some_and(|last| last.iter().all(is_change))
-            && self.image.feature(RECORD_VERSION) >= Some(PACKED_LEVEL)
     }
 
     fn end_packing(&mut self) {

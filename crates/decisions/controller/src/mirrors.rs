@@ -11,34 +11,9 @@ use chronik_security::quota::{Quota, QuotaEntity};
 use chronik_types::ErrorCode;
 
 use crate::error::ApiError;
-use crate::features::{MAINTENANCE_LEVEL, MIRRORS_LEVEL, RECORD_VERSION, check_level};
 use crate::metadata_update::MetadataUpdate;
 
 const NAME_BYTES_MAX: usize = 64;
-
-/// Checks that all nodes know mirrors.
-///
-/// # Errors
-/// The remedy.
-pub fn check_mirrors_level(image: &MetadataImage) -> Result<(), ApiError> {
-    if image.feature(RECORD_VERSION) >= Some(MIRRORS_LEVEL) {
-        return Ok(());
-    }
-    let message = format!(
-        "Mirrors require {RECORD_VERSION} {MIRRORS_LEVEL}; upgrade all nodes, and run \
-         `chronik cluster finish-upgrade`."
-    );
-    Err(ApiError::new(ErrorCode::UnsupportedVersion, message))
-}
-
-/// Checks that all nodes know the names that have moved.
-///
-/// # Errors
-/// The remedy.
-pub fn check_moves_level(image: &MetadataImage) -> Result<(), ApiError> {
-    check_level(image, MAINTENANCE_LEVEL, "The move of an application")
-        .map_err(|message| ApiError::new(ErrorCode::UnsupportedVersion, message))
-}
 
 /// Checks the name of a new mirror, which appears in commands, metrics and URLs.
 ///

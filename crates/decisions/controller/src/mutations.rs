@@ -104,7 +104,7 @@ mod tests {
             ),
             (
                 "count_producer_ids_from_zero",
-                allocate_producer_ids::tests::a_cluster_selects_its_range_once_after_the_upgrade,
+                allocate_producer_ids::tests::a_cluster_selects_its_range_once,
             ),
         ];
         assert!(

@@ -11,7 +11,6 @@ use chronik_security::quota::Windows;
 use chronik_types::BrokerId;
 
 use crate::durability::MetadataAcks;
-use crate::features::{RECORD_VERSION, RECOVERY_LEVEL};
 use crate::internal_topics::is_internal;
 use crate::schema_topic::is_managed;
 
@@ -144,12 +143,10 @@ impl Options {
             && !self.syncs_each_record(image, topic)
     }
 
-    /// A broker with other settings, or of a release that ignores them, names the topic in its registration. Below that
-    /// level it cannot.
+    /// A broker with other settings names the topic in its registration.
     fn syncs_each_record(&self, image: &MetadataImage, topic: &Topic) -> bool {
         let syncs = |layers: Layers<'_>| TopicConfig::resolve(&layers).syncs_each_record();
-        image.feature(RECORD_VERSION) >= Some(RECOVERY_LEVEL)
-            && self.with_layers(image, &topic.configs, syncs)
+        self.with_layers(image, &topic.configs, syncs)
     }
 
     /// The effective value of a topic key.

@@ -19,9 +19,7 @@
 
 use chronik_config_keys::Value;
 use chronik_metadata::record::{BrokerIds, DirectoryIds, PartitionChange};
-use chronik_metadata::{
-    ELR_FEATURE, MetadataImage, MinIsrRule, Partition, RECORD_VERSION, RELEASE_14_LEVEL, Topic,
-};
+use chronik_metadata::{ELR_FEATURE, MetadataImage, Partition, Topic, min_isr};
 use chronik_types::{BrokerId, MinIsr, PartitionId};
 
 use crate::data_loss;
@@ -43,13 +41,8 @@ pub(crate) enum Election {
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct TopicRules {
     min_insync_replicas: MinIsr,
-    min_isr_rule: MinIsrRule,
     pub(crate) unclean_election: bool,
     elr: bool,
-    /// Whether the logs of the replicas are compared before an unclean election.
-    compares_logs: bool,
-    /// Whether a partition remembers its last unclean election.
-    records_unclean_epoch: bool,
     /// Whether a partition remembers a loss until an operator accepts it.
     records_loss: bool,
 }
@@ -59,38 +52,20 @@ impl TopicRules {
         let unclean = options.topic_value(image, topic, "unclean.leader.election.enable");
         Self {
             min_insync_replicas: options.default_min_isr(image).of(topic),
-            min_isr_rule: MinIsrRule::of(image),
             unclean_election: unclean == Some(Value::Bool(true)),
             elr: image.feature(ELR_FEATURE).is_some_and(|level| level > 0),
-            compares_logs: unclean_recovery::is_enabled(image),
-            records_unclean_epoch: image.feature(RECORD_VERSION) >= Some(RELEASE_14_LEVEL),
-            records_loss: data_loss::is_recorded(image),
+            records_loss: image.has_current_level(),
         }
     }
 
     /// The number of in-sync replicas that `acks=all` needs.
     pub(crate) fn min_isr(self, partition: &Partition) -> usize {
-        self.min_isr_rule.minimum(self.min_insync_replicas, partition)
+        min_isr::minimum(self.min_insync_replicas, partition)
     }
 
     /// The same at the leader, which also counts the exclusion of a slow disk.
     pub(crate) fn required_in_sync(self, image: &MetadataImage, partition: &Partition) -> usize {
-        self.min_isr_rule.required(self.min_insync_replicas, image, partition)
-    }
-
-    /// See [`MinIsrRule::blocks_writes_during_move`].
-    pub(crate) fn blocks_writes_during_move(self, partition: &Partition) -> bool {
-        self.min_isr_rule.blocks_writes_during_move(self.min_insync_replicas, partition)
-    }
-
-    /// Whether any active replica is elected if none is in sync.
-    pub(crate) fn elects_any_replica(self) -> bool {
-        self.unclean_election && !self.compares_logs
-    }
-
-    /// Whether a partition with these replicas leaves an unclean election to `unclean_recovery`.
-    pub(crate) fn compares_logs_of(self, replicas: &[BrokerId]) -> bool {
-        self.compares_logs && replicas.len() > 1
+        min_isr::required(self.min_insync_replicas, image, partition)
     }
 }
 
@@ -121,13 +96,11 @@ impl<'a> PartitionChangeBuilder<'a> {
         rules: TopicRules,
         is_acceptable: &'a dyn Fn(BrokerId) -> bool,
     ) -> Self {
-        let election =
-            if rules.elects_any_replica() { Election::Unclean } else { Election::Online };
         Self {
             partition,
             rules,
             is_acceptable,
-            election,
+            election: Election::Online,
             isr: partition.isr.to_vec(),
             replicas: partition.replicas.to_vec(),
             adding: partition.adding_replicas().to_vec(),
@@ -220,7 +193,7 @@ impl<'a> PartitionChangeBuilder<'a> {
     }
 
     fn min_isr(&self) -> usize {
-        let limit = self.rules.min_isr_rule.limit(&self.replicas, &self.adding);
+        let limit = min_isr::limit(&self.replicas, &self.adding);
         self.rules.min_insync_replicas.of(limit)
     }
 
@@ -241,7 +214,7 @@ impl<'a> PartitionChangeBuilder<'a> {
         if elected.unclean {
             self.isr = vec![elected.leader];
             self.recovering = true;
-            change.is_unclean = self.rules.records_unclean_epoch;
+            change.is_unclean = true;
             self.has_unaccepted_loss = self.has_loss_after_unclean_election();
             // They lack the records that the new leader acknowledges.
             elr.clear();
@@ -330,7 +303,7 @@ impl<'a> PartitionChangeBuilder<'a> {
         self.isr.is_empty()
             && !self.rules.elr
             && (self.partition.isr.iter().any(is_complete)
-                || !self.rules.compares_logs_of(&self.replicas))
+                || !unclean_recovery::compares_logs(self.replicas.len()))
     }
 
     /// Completes the current reassignment if the replicas that it awaits are in sync.
@@ -423,9 +396,9 @@ impl<'a> PartitionChangeBuilder<'a> {
         if let Some(first) = self.replicas.iter().find(|replica| can_lead(replica)) {
             return clean(*first);
         }
-        // No replica is known to have every record, and there is no other one to compare, or no way to do so.
+        // No replica is known to have every record, and there is no other one to compare.
         if self.rules.elr
-            && !self.rules.compares_logs_of(&self.replicas)
+            && !unclean_recovery::compares_logs(self.replicas.len())
             && self.isr.is_empty()
             && elr.is_empty()
             && let [last] = last_known_elr(partition)

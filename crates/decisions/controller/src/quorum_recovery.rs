@@ -10,12 +10,11 @@
 //!
 //! **Not here:** the term and the voters (`chronik-raft`).
 
-use chronik_metadata::record::{self, Change, Counters, FeatureLevel, LostNode, QuorumRecovery};
+use chronik_metadata::record::{self, Change, Counters, LostNode, QuorumRecovery};
 use chronik_metadata::{BrokerRegistration, MetadataImage};
 use chronik_types::{BrokerId, DirectoryId};
 
 use crate::broker_lifecycle::fence;
-use crate::features::{OPERATIONS_LEVEL, RECORD_VERSION};
 use crate::metadata_update::MetadataUpdate;
 use crate::options::Options;
 use crate::unclean_recovery;
@@ -34,8 +33,6 @@ pub struct RecoveredImage {
     pub incomplete: Vec<String>,
     /// Partitions whose replicas were all on lost nodes.
     pub without_replica: Vec<String>,
-    /// Whether the recovery has raised [`RECORD_VERSION`], because earlier releases cannot read its record.
-    pub finishes_upgrade: bool,
 }
 
 /// The image with which the node of `options` continues in `term`, without the `lost` nodes.
@@ -47,12 +44,6 @@ pub fn recover_image(
     lost: &[(BrokerId, DirectoryId)],
 ) -> RecoveredImage {
     let mut update = MetadataUpdate::new(image.clone());
-    let finishes_upgrade = image.feature(RECORD_VERSION) < Some(OPERATIONS_LEVEL);
-    if finishes_upgrade {
-        let name = RECORD_VERSION.to_owned();
-        let level = OPERATIONS_LEVEL.into();
-        update.push(Change::FeatureLevel(FeatureLevel { name, level }));
-    }
 
     let earlier = image.quorum_recovery().into_iter().flat_map(|earlier| earlier.lost.clone());
     let nodes = lost
@@ -88,7 +79,7 @@ pub fn recover_image(
 
     incomplete.sort();
     without_replica.sort();
-    RecoveredImage { image: update.into_parts().0, incomplete, without_replica, finishes_upgrade }
+    RecoveredImage { image: update.into_parts().0, incomplete, without_replica }
 }
 
 /// Whether an operator has declared the disk of this registration lost, in any recovery.
@@ -115,7 +106,7 @@ fn keep_survivors(
     let is_complete = !partition.isr.is_empty() || !partition.elr.is_empty();
 
     let survivors = partition.replicas.iter().filter(|replica| survives(replica)).count();
-    if survivors > 1 && unclean_recovery::is_enabled(image) {
+    if unclean_recovery::compares_logs(survivors) {
         // The in-sync set can be stale. Without any claim, unclean recovery compares the logs of the survivors.
         partition.isr.clear();
         partition.elr.clear();
@@ -180,7 +171,7 @@ mod tests {
         assert!(
             image.next_producer_id().0 >= COUNTER_STEP && image.next_broker_epoch() >= COUNTER_STEP
         );
-        assert!(!image.is_active(BrokerId(2)) && !recovered.finishes_upgrade);
+        assert!(!image.is_active(BrokerId(2)));
 
         let again = recover_image(&options, image, 10, &[(BrokerId(4), directory(4))]).image;
         assert_eq!(again.quorum_recovery().map(|all| (all.term, all.lost.len())), Some((10, 3)));

@@ -5,15 +5,12 @@
 //!
 //! **Not here:** requests for records, and adoption (the broker).
 
-use chronik_config_keys::{
-    ConfigMap, SCHEMA_FIRST_ID, SCHEMA_REGISTRY_MANAGED, WriteCaching, is_schema_key, split_list,
-};
+use chronik_config_keys::{ConfigMap, SCHEMA_REGISTRY_MANAGED, WriteCaching, split_list};
 use chronik_metadata::{MetadataImage, Topic};
 use chronik_types::ErrorCode;
 use chronik_types::internal_topics::SCHEMAS;
 
 use crate::error::ApiError;
-use crate::features::{RECORD_VERSION, SCHEMAS_LEVEL, check_recovery_level};
 
 /// The remedy in errors about a managed topic.
 pub const GIVE_BACK: &str = "To give the topic back to clients, which makes the registry read-only, set \
@@ -29,20 +26,6 @@ pub fn is_managed(topic: &Topic) -> bool {
 #[must_use]
 pub fn is_managed_by(value: Option<&str>) -> bool {
     value.is_some_and(|value| value.trim().eq_ignore_ascii_case("true"))
-}
-
-/// Checks that all brokers support the schema registry.
-///
-/// # Errors
-/// The message, which begins with `what`.
-pub fn check_schemas_level(image: &MetadataImage, what: &str) -> Result<(), String> {
-    if image.feature(RECORD_VERSION) >= Some(SCHEMAS_LEVEL) {
-        return Ok(());
-    }
-    Err(format!(
-        "{what} requires {RECORD_VERSION} {SCHEMAS_LEVEL}; upgrade all nodes, and run \
-         `chronik cluster finish-upgrade`."
-    ))
 }
 
 /// Rejects a change that would lose schemas. `change` follows "cannot".
@@ -64,13 +47,6 @@ pub(crate) fn check_configs(
 ) -> Result<(), ApiError> {
     let invalid = |message: String| ApiError::new(ErrorCode::InvalidConfig, message);
     let current = image.topic_named(name);
-    for (key, value) in configs.iter().filter(|(key, _)| is_schema_key(key)) {
-        if current.and_then(|topic| topic.configs.get(key)) != Some(value) {
-            let check =
-                if key == SCHEMA_FIRST_ID { check_recovery_level } else { check_schemas_level };
-            check(image, key).map_err(invalid)?;
-        }
-    }
 
     let value = |key| configs.get(key).map(String::as_str);
     let managed = value(SCHEMA_REGISTRY_MANAGED);

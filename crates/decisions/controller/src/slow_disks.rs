@@ -26,7 +26,6 @@ use chronik_metadata::record::{BrokerDisk, Change};
 use chronik_metadata::{BatchId, BrokerRegistration, DiskSpeed, MetadataImage};
 use chronik_types::{BrokerId, Monotonic};
 
-use crate::features::{MAINTENANCE_LEVEL, RECORD_VERSION};
 use crate::handlers::BrokerHeartbeat;
 use crate::metadata_update::MetadataUpdate;
 use crate::options::Options;
@@ -147,7 +146,7 @@ pub(crate) fn apply(
 ) {
     let id = heartbeat.broker_id;
     let image = update.image();
-    if image.feature(RECORD_VERSION) < Some(MAINTENANCE_LEVEL) || mutations::ignore_slow_disks() {
+    if mutations::ignore_slow_disks() {
         return;
     }
     let Some(micros) = heartbeat.sync_micros else { return };

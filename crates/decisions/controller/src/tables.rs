@@ -4,22 +4,16 @@
 //!
 //! **Not here:** commits (`handlers::alter_table`).
 
-use chronik_config_keys::{
-    ConfigMap, TableConfig, TableMode, TablePartitioning, TableValueFormat, TopicConfig,
-    is_table_key,
-};
+use chronik_config_keys::{ConfigMap, TableMode, TableValueFormat, TopicConfig, is_table_key};
 use chronik_metadata::{MetadataImage, Topic};
 use chronik_types::ErrorCode;
 use chronik_types::internal_topics::SCHEMAS;
 
 use crate::error::ApiError;
-use crate::features::{TABLES_2_LEVEL, check_level, check_recovery_level};
 use crate::internal_topics::is_internal;
 use crate::options::Options;
 
 const PARTITION_BY: &str = "table.partition.by";
-const FORMAT_2_KEYS: [&str; 4] =
-    ["table.accepted.columns", "table.error.percent.max", "table.history.ms", "table.value.format"];
 
 fn is_enabled(configs: &ConfigMap) -> bool {
     configs.get("table.enable").is_some_and(|value| value.trim().eq_ignore_ascii_case("true"))
@@ -51,12 +45,10 @@ pub(crate) fn check_configs(
     }
 
     let invalid = |message: String| ApiError::new(ErrorCode::InvalidConfig, message);
-    check_recovery_level(image, "A table").map_err(invalid)?;
     if is_enabled(configs) && !topic.is_some_and(|topic| has_running_table(topic)) {
         check_start(options, image, name).map_err(invalid)?;
     }
     let new = options.with_layers(image, configs, |layers| TopicConfig::resolve(&layers)).table;
-    check_format_2(image, configs, &new).map_err(invalid)?;
 
     let existing = topic.and_then(|topic| image.table_of(topic)).map(|table| &table.pointer);
     let mode = existing.and_then(|pointer| TableMode::named(&pointer.mode)).unwrap_or(new.mode);
@@ -93,19 +85,6 @@ pub(crate) fn check_configs(
         }
     }
     Ok(())
-}
-
-/// A writer of the previous release would ignore these settings.
-fn check_format_2(
-    image: &MetadataImage,
-    configs: &ConfigMap,
-    new: &TableConfig,
-) -> Result<(), String> {
-    if matches!(new.partition_by, TablePartitioning::Column(..)) {
-        check_level(image, TABLES_2_LEVEL, "Partitioning by a column")?;
-    }
-    let mut keys = FORMAT_2_KEYS.into_iter().filter(|key| configs.contains_key(*key));
-    keys.try_for_each(|key| check_level(image, TABLES_2_LEVEL, key))
 }
 
 fn check_start(options: &Options, image: &MetadataImage, name: &str) -> Result<(), String> {

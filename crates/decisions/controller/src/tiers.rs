@@ -12,27 +12,11 @@ use chronik_types::internal_topics::is_internal_log;
 use chronik_types::{ErrorCode, TopicPartition};
 
 use crate::error::ApiError;
-use crate::features::{RECORD_VERSION, TIER_LEVEL, check_recovery_level};
 use crate::internal_topics::is_internal;
 use crate::metadata_update::MetadataUpdate;
 use crate::options::Options;
 
 const ENABLE: &str = "remote.storage.enable";
-
-/// Checks that all nodes know tiered storage.
-///
-/// # Errors
-/// The remedy.
-pub fn check_tier_level(image: &MetadataImage) -> Result<(), ApiError> {
-    if image.feature(RECORD_VERSION) >= Some(TIER_LEVEL) {
-        return Ok(());
-    }
-    let message = format!(
-        "Tiered storage requires {RECORD_VERSION} {TIER_LEVEL}; upgrade all nodes, and run \
-         `chronik cluster finish-upgrade`."
-    );
-    Err(ApiError::new(ErrorCode::UnsupportedVersion, message))
-}
 
 fn is_enabled(configs: &ConfigMap) -> Option<bool> {
     configs.get(ENABLE).map(|value| value.trim().eq_ignore_ascii_case("true"))
@@ -55,13 +39,8 @@ fn invalid(message: impl Into<String>) -> ApiError {
     ApiError::new(ErrorCode::InvalidConfig, message.into())
 }
 
-fn check_enabled(image: &MetadataImage, name: &str, configs: &ConfigMap) -> Result<(), ApiError> {
-    if is_enabled(configs) != Some(true) {
-        return Ok(());
-    }
-    check_tier_level(image)
-        .map_err(|error| ApiError { code: ErrorCode::InvalidConfig, ..error })?;
-    if is_internal(name) {
+fn check_enabled(name: &str, configs: &ConfigMap) -> Result<(), ApiError> {
+    if is_enabled(configs) == Some(true) && is_internal(name) {
         return Err(invalid(format!(
             "The internal topic {name} cannot be tiered. Use remote.log.backup.enable."
         )));
@@ -82,7 +61,7 @@ pub(crate) fn check_new_topic(
                        shows its progress.";
         return Err(ApiError::new(ErrorCode::LeaderNotAvailable, message));
     }
-    check_enabled(image, name, configs)
+    check_enabled(name, configs)
 }
 
 /// Checks a new value of `remote.log.backup.enable`.
@@ -97,7 +76,6 @@ fn check_backup(
         return Ok(());
     }
 
-    check_recovery_level(image, &format!("A dynamic value of {KEY}")).map_err(invalid)?;
     if !options.static_config.contains_key("remote.log.storage.url") {
         return Err(invalid(format!(
             "{KEY} needs an object store. Set remote.log.storage.url on all nodes, including \
@@ -119,7 +97,7 @@ pub(crate) fn change_configs(
         return check_backup(options, image, resource, configs);
     };
     let Some(topic) = image.topic_named(name) else { return Ok(()) };
-    check_enabled(image, name, configs)?;
+    check_enabled(name, configs)?;
 
     let has_tier = image.has_tier(topic.id);
     let was_enabled = is_enabled(&topic.configs) == Some(true);

@@ -15,7 +15,6 @@
 use chronik_metadata::{MetadataImage, Partition, StorageHealth};
 use chronik_types::{BrokerId, LeaderEpoch, Offset, TopicPartition};
 
-use crate::features::{RECORD_VERSION, RECOVERY_LEVEL, RELEASE_14_LEVEL};
 use crate::handlers::BestReplica;
 use crate::mutations;
 use crate::options::Options;
@@ -80,10 +79,9 @@ pub enum Required {
     Responding,
 }
 
-/// Whether all nodes report their logs.
-#[must_use]
-pub fn is_enabled(image: &MetadataImage) -> bool {
-    image.feature(RECORD_VERSION) >= Some(RECOVERY_LEVEL) && !mutations::elect_without_comparison()
+/// Whether the logs of a partition with this many replicas are compared if none is known to be complete.
+pub(crate) fn compares_logs(replicas: usize) -> bool {
+    replicas > 1 && !mutations::elect_without_comparison()
 }
 
 /// The partitions that get a leader by a comparison of their logs. Visits all partitions.
@@ -95,7 +93,7 @@ pub fn pending(options: &Options, image: &MetadataImage) -> Vec<(TopicPartition,
         for (number, partition) in topic.partitions.iter().filter(|(_, state)| !state.has_leader())
         {
             let rules = *rules.get_or_insert_with(|| TopicRules::of(options, image, topic));
-            if !rules.compares_logs_of(&partition.replicas) {
+            if !compares_logs(partition.replicas.len()) {
                 continue;
             }
 
@@ -174,7 +172,7 @@ pub fn choose(
 }
 
 /// The replicas with committed records that the election of `elected` would discard. The logs have then diverged, and only
-/// an operator can give up one side. Before [`RELEASE_14_LEVEL`], an earlier election can already have given them up.
+/// an operator can give up one side.
 #[must_use]
 pub fn diverged_from(
     image: &MetadataImage,
@@ -185,9 +183,6 @@ pub fn diverged_from(
     let Some(((_, elected_log), partition)) = elected_log.zip(image.partition(elected.tp)) else {
         return Vec::new();
     };
-    if image.feature(RECORD_VERSION) < Some(RELEASE_14_LEVEL) {
-        return Vec::new();
-    }
 
     let would_lose = |log| elected_log.lacks_committed_of(log, partition.unclean_epoch());
     logs.iter().filter(|(_, log)| would_lose(log)).map(|(id, _)| *id).collect()

@@ -22,7 +22,8 @@
 mod batch;
 mod delta;
 mod image;
-mod min_isr;
+mod levels;
+pub mod min_isr;
 mod mutations;
 pub mod record;
 mod replay;
@@ -37,18 +38,8 @@ pub use image::{
     Mirror, Partition, PartitionExtra, Partitions, ProducerIdBlock, ScramUser, StorageHealth,
     Table, Topic, TopicMirror,
 };
-pub use min_isr::{DefaultMinIsr, ELR_FEATURE, MinIsrRule};
+pub use levels::{CURRENT_LEVEL, PREVIOUS_LEVEL, RECORD_VERSION};
+pub use min_isr::{DefaultMinIsr, ELR_FEATURE};
 pub use record::{MetadataBatch, MetadataRecord};
 pub use replay::{BatchOutcome, ReplayError};
 pub use slow_replicas::SlowReplicas;
-
-/// The version of the records in the metadata log and of the other stored formats. `metadata.version`
-/// cannot express it, because its levels are defined by Kafka.
-pub const RECORD_VERSION: &str = "chronik.metadata.version";
-/// The level of [`RECORD_VERSION`] from which replicas that are being added do not raise the minimum of in-sync
-/// replicas, the controller knows the volumes that ignore case, and topics can be protected and restored.
-pub const MAINTENANCE_LEVEL: i16 = 12;
-/// The level of [`RECORD_VERSION`] from which nodes write the formats that are new in release 0.14.0.
-pub const RELEASE_14_LEVEL: i16 = 13;
-/// The level of [`RECORD_VERSION`] from which nodes use the formats, messages and rules that are new in release 0.15.0.
-pub const RELEASE_15_LEVEL: i16 = 14;

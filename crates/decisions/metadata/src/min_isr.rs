@@ -6,10 +6,7 @@
 
 use chronik_types::{BrokerId, MinIsr};
 
-use crate::{
-    ConfigMap, ConfigResource, MAINTENANCE_LEVEL, MetadataImage, Partition, RECORD_VERSION,
-    RELEASE_15_LEVEL, SlowReplicas, Topic,
-};
+use crate::{ConfigMap, ConfigResource, MetadataImage, Partition, SlowReplicas, Topic};
 
 /// The feature that enables eligible leader replicas.
 pub const ELR_FEATURE: &str = "eligible.leader.replicas.version";
@@ -38,8 +35,7 @@ impl DefaultMinIsr {
     /// The default where nothing sets the key.
     #[must_use]
     pub fn built_in(image: &MetadataImage) -> Self {
-        let is_upgraded = image.feature(RECORD_VERSION) >= Some(RELEASE_15_LEVEL);
-        Self(if is_upgraded { MinIsr::Unset } else { MinIsr::Set(1) })
+        Self(if image.has_current_level() { MinIsr::Unset } else { MinIsr::Set(1) })
     }
 
     /// The setting of a topic.
@@ -53,57 +49,21 @@ fn set_in(configs: &ConfigMap) -> Option<MinIsr> {
     configs.get(MinIsr::KEY)?.trim().parse().ok().map(MinIsr::Set)
 }
 
-/// The replicas that limit `min.insync.replicas`.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum MinIsrRule {
-    /// All, as in Kafka. A partition with fewer replicas than the setting rejects `acks=all` during a reassignment.
-    AllReplicas,
-    /// Those from before the current reassignment.
-    WithoutAddingReplicas,
+/// The highest minimum of a partition with these replicas, which include the `adding` ones. Those do not count: a
+/// partition with fewer replicas than the setting would reject `acks=all` until a new replica is in sync.
+#[must_use]
+pub fn limit(replicas: &[BrokerId], adding: &[BrokerId]) -> usize {
+    replicas.len().saturating_sub(adding.len()).max(1)
 }
 
-impl MinIsrRule {
-    /// The rule of a cluster.
-    #[must_use]
-    pub fn of(image: &MetadataImage) -> Self {
-        if image.feature(RECORD_VERSION) >= Some(MAINTENANCE_LEVEL) {
-            Self::WithoutAddingReplicas
-        } else {
-            Self::AllReplicas
-        }
-    }
+/// The number of in-sync replicas that `acks=all` needs, if `min.insync.replicas` is `configured`.
+#[must_use]
+pub fn minimum(configured: MinIsr, partition: &Partition) -> usize {
+    configured.of(limit(&partition.replicas, partition.adding_replicas()))
+}
 
-    /// The highest minimum of a partition with these replicas, which include the `adding` ones.
-    #[must_use]
-    pub fn limit(self, replicas: &[BrokerId], adding: &[BrokerId]) -> usize {
-        match self {
-            Self::AllReplicas => replicas.len(),
-            Self::WithoutAddingReplicas => replicas.len().saturating_sub(adding.len()).max(1),
-        }
-    }
-
-    /// The number of in-sync replicas that `acks=all` needs, if `min.insync.replicas` is `configured`.
-    #[must_use]
-    pub fn minimum(self, configured: MinIsr, partition: &Partition) -> usize {
-        configured.of(self.limit(&partition.replicas, partition.adding_replicas()))
-    }
-
-    /// As [`MinIsrRule::minimum`], raised by [`SlowReplicas::min_isr`]. With fewer in-sync replicas, the leader rejects
-    /// `acks=all`.
-    #[must_use]
-    pub fn required(
-        self,
-        configured: MinIsr,
-        image: &MetadataImage,
-        partition: &Partition,
-    ) -> usize {
-        self.minimum(configured.at_least(SlowReplicas::of(image, partition).min_isr), partition)
-    }
-
-    /// Whether a partition would reject `acks=all` until a new replica is in sync.
-    #[must_use]
-    pub fn blocks_writes_during_move(self, configured: MinIsr, partition: &Partition) -> bool {
-        let replicas = partition.replicas.len();
-        self == Self::AllReplicas && replicas < configured.shown(replicas)
-    }
+/// As [`minimum`], raised by [`SlowReplicas::min_isr`]. With fewer in-sync replicas, the leader rejects `acks=all`.
+#[must_use]
+pub fn required(configured: MinIsr, image: &MetadataImage, partition: &Partition) -> usize {
+    minimum(configured.at_least(SlowReplicas::of(image, partition).min_isr), partition)
 }

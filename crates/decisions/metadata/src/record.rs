@@ -555,10 +555,10 @@ pub struct Partition {
     /// Replicas whose data directory has failed or is stalled.
     #[prost(int32, repeated, tag = "14")]
     pub offline: Vec<i32>,
-    /// The leader epoch that began with the last unclean election. From [`crate::RELEASE_14_LEVEL`] on.
+    /// The leader epoch that began with the last unclean election.
     #[prost(int32, optional, tag = "15")]
     pub unclean_epoch: Option<i32>,
-    /// Whether acknowledged records may be lost, and no operator has accepted that. From [`crate::RELEASE_15_LEVEL`] on.
+    /// Whether acknowledged records may be lost, and no operator has accepted that. From [`crate::CURRENT_LEVEL`] on.
     #[prost(bool, tag = "16")]
     pub has_unaccepted_loss: bool,
 }

@@ -5,7 +5,7 @@ mod tiers;
 
 use std::sync::Arc;
 
-use chronik_security::acl::{Acl, Operation, PatternType, Permission, ROLES_LEVEL, ResourceType};
+use chronik_security::acl::{Acl, Operation, PatternType, Permission, ResourceType};
 use chronik_security::quota::{Quota, QuotaEntity};
 use chronik_security::sasl::{ScramCredential, ScramMechanism};
 use chronik_types::{BrokerEpoch, BrokerId, LeaderEpoch, TopicId, newer_content};
@@ -14,8 +14,8 @@ use crate::image::{
     BatchId, BrokerList, BrokerRegistration, ConfigResource, MetadataImage, Partition, Partitions,
     ScramUser, Topic, empty_configs, metric_name,
 };
+use crate::mutations;
 use crate::record::{self, Change, MetadataBatch, MetadataRecord};
-use crate::{RECORD_VERSION, mutations};
 
 /// The name of a record in errors.
 const NAME: &str = "the metadata record";
@@ -239,9 +239,6 @@ impl MetadataImage {
 
     fn replay_feature(&mut self, record: &record::FeatureLevel) -> Result<(), ReplayError> {
         let level = i16::try_from(record.level).map_err(|_| ReplayError::NumberOutOfRange)?;
-        if record.name == RECORD_VERSION {
-            Arc::make_mut(&mut self.acls).set_roles_level(level >= ROLES_LEVEL);
-        }
         if level == 0 {
             self.features.remove(record.name.as_str());
         } else {

@@ -53,8 +53,8 @@ pub use leader::{
 pub use messages::{
     DataHeader, DecodeError, EndedSubscription, FollowerThrottle, LeaderWatermarks, MessageKind,
     OpenRequest, OpenResponse, PartitionAck, PartitionData, PartitionPause, PartitionSubscribe,
-    PartitionSubscribeResponse, PartitionUnsubscribe, PartitionWatermark, STORE_STREAM_VERSION,
-    StreamKind, SubscribeResponse, THROTTLE_CREDIT_VERSION, ThrottleGrant, ToFollower, ToLeader,
+    PartitionSubscribeResponse, PartitionUnsubscribe, PartitionWatermark, StreamKind,
+    SubscribeResponse, ThrottleGrant, ToFollower, ToLeader,
 };
 pub use outbox::{Outbox, OutboxSlot, PendingSend};
 pub use subscription::{SubscriptionId, SubscriptionIds};

@@ -18,12 +18,6 @@ use crate::subscription::SubscriptionId;
 
 pub use crate::wire::DecodeError;
 
-/// The version of the protocol between nodes from which a leader requests credit for throttled replicas.
-pub const THROTTLE_CREDIT_VERSION: u32 = 14;
-
-/// The version of the protocol between nodes from which a follower can open a [`StreamKind::Store`].
-pub const STORE_STREAM_VERSION: u32 = 14;
-
 /// The kind of a message.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 #[repr(u16)]
@@ -105,7 +99,7 @@ pub enum ToFollower {
     Watermarks(Vec<PartitionWatermark>),
     /// Ends subscriptions.
     Ended(Vec<EndedSubscription>),
-    /// Requests credit for the replicas with this throttle that are not in sync. From [`THROTTLE_CREDIT_VERSION`] on.
+    /// Requests credit for the replicas with this throttle that are not in sync.
     ThrottleRequest(FollowerThrottle),
     /// Records whose payload is a range of a replication object. Only on a [`StreamKind::Store`].
     StoredData(DataHeader, ObjectRange),

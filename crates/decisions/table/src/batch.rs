@@ -15,7 +15,7 @@ use crate::keys::{Event, KeyContext, KeyHash, Keys, Removals, Source, index};
 use crate::names::{FileType, Namer};
 use crate::parquet_file::{Finished, Stored};
 use crate::partitions::{KnownPartitions, Partition};
-use crate::{Columns, Part, Record, Result, Schemas, State, TableFormat};
+use crate::{Columns, Part, Record, Result, Schemas, State};
 
 /// Limits the work for the nulls of a row group.
 const GROUP_CELLS_MAX: u64 = 32 << 20;
@@ -69,8 +69,6 @@ impl NewFile {
 /// The circumstances of a batch.
 #[derive(Clone, Copy, Debug)]
 pub struct BatchOptions {
-    /// The format of its files.
-    pub format: TableFormat,
     /// Half is for the files and keys, and a quarter for rows that are not encoded.
     pub memory_bytes: usize,
     /// The time, in milliseconds since the Unix epoch.
@@ -125,7 +123,7 @@ impl Batch {
     #[must_use]
     pub fn new(state: &State, mut decoder: Decoder, options: BatchOptions) -> Self {
         let mode = decoder.settings.mode;
-        if mode == TableMode::Debezium && options.format >= TableFormat::V2 {
+        if mode == TableMode::Debezium {
             decoder.columns.add_source();
         }
         Self {
@@ -270,9 +268,7 @@ impl Batch {
         } else {
             &mut self.deletions
         };
-        if let Some(hash) = hash
-            && self.options.format >= TableFormat::V2
-        {
+        if let Some(hash) = hash {
             target.index_next(hash, record.partition);
         }
 

@@ -51,7 +51,7 @@ pub use rewrite::{Purpose, Rewrite, RewriteInput, RewriteOptions};
 /// The version of the files of a table: the property `chronik.format`.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub enum TableFormat {
-    /// Release 0.11.0 can continue the table.
+    /// It is only read. The next commit has the newer format.
     V1 = 1,
     /// With numbered metadata files, entries for removed files, indexes of keys and remembered deletions.
     V2 = 2,

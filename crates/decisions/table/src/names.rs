@@ -150,8 +150,6 @@ pub struct Namer {
     pub catalog: u64,
     /// A random number.
     pub random: u64,
-    /// The format of the files.
-    pub format: TableFormat,
 }
 
 impl Namer {

@@ -9,7 +9,7 @@ use crate::keys::{KeyHasher, KeyShapes};
 use crate::names::Namer;
 use crate::parquet_file::{self, KeptRows, Selection, Stored};
 use crate::partitions::Partition;
-use crate::{Columns, Content, DataFile, Error, NewFile, Result, TableFormat, Widening, mutations};
+use crate::{Columns, Content, DataFile, Error, NewFile, Result, Widening, mutations};
 
 /// What a row of a keyed file counts against the limit of a merge. Its index entry is in memory three times.
 pub(crate) const KEYED_ROW_BYTES: u64 = 64;
@@ -136,7 +136,7 @@ impl Rewrite {
                 continue;
             }
 
-            let has_index = self.options.mode.is_keyed() && namer.format >= TableFormat::V2;
+            let has_index = self.options.mode.is_keyed();
             let keys = if has_index { self.index_of(&kept)? } else { Vec::new() };
             let finished = parquet_file::copy(&kept, &self.widening, keys)?;
             return Ok(Some(NewFile::new(finished, Content::Data, partition, self.tag, namer)));

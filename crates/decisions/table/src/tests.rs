@@ -63,7 +63,6 @@ struct Table {
     registry: Registry,
     memory: usize,
     now_ms: i64,
-    format: TableFormat,
     value_format: TableValueFormat,
     latest: Option<Schema>,
     history_ms: i64,
@@ -87,7 +86,6 @@ impl Table {
             registry: Registry::default(),
             memory: 1 << 30,
             now_ms: 100 * DAY_MS,
-            format: TableFormat::V2,
             value_format: TableValueFormat::Auto,
             latest: None,
             history_ms: DAY_MS,
@@ -112,6 +110,16 @@ impl Table {
         ManifestFile::read_list(list, &self.store[list]).unwrap().into_iter().map(read).collect()
     }
 
+    /// Gives the current metadata file the name that format 1 has for it.
+    fn name_as_format_1(&mut self) {
+        let bytes = self.store[&self.pointer.metadata_file].clone();
+        let crc = chronik_types::crc32c(&bytes);
+        let name = self.namer().next(names::FileType::UnnumberedMetadata, crc, 0);
+        self.store.insert(name.clone(), bytes);
+        self.pointer.metadata_file = name;
+        assert_eq!(names::format_of(&self.pointer), Some(TableFormat::V1));
+    }
+
     fn partitioning(&self) -> TablePartitioning {
         TablePartitioning::parse(&self.pointer.partition_by).unwrap()
     }
@@ -122,7 +130,6 @@ impl Table {
             cluster: Uuid([251; 16]),
             catalog: 7,
             random: self.pointer.generation << 32,
-            format: self.format,
         }
     }
 
@@ -156,12 +163,8 @@ impl Table {
             partitioning: self.partitioning(),
         };
         let decoder = Decoder::new(state.columns.clone(), settings, self.latest.clone()).unwrap();
-        let options = BatchOptions {
-            format: self.format,
-            memory_bytes: self.memory,
-            now_ms: self.now_ms,
-            topic_partitions: 3,
-        };
+        let options =
+            BatchOptions { memory_bytes: self.memory, now_ms: self.now_ms, topic_partitions: 3 };
         let mut batch = Batch::new(&state, decoder, options);
         removed.iter().for_each(|offsets| batch.remove(0, offsets.clone()));
         records.iter().for_each(|record| batch.add(record, &mut self.registry).unwrap());

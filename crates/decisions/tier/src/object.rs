@@ -370,29 +370,24 @@ impl ObjectBuilder {
     }
 
     /// Completes an object with the name in `named`. Returns its description, its trailer and all
-    /// its bytes. `open` has the transactions that are open before the object; without it, the
-    /// object has format 1.
+    /// its bytes. `open` has the transactions that are open before the object.
     #[must_use]
     pub fn finish(
         mut self,
         named: TierObject,
         mut aborted: Vec<Aborted>,
         earlier: Vec<TierObject>,
-        open: Option<Vec<OpenTransaction>>,
+        open: Vec<OpenTransaction>,
     ) -> (TierObject, Trailer, Vec<Bytes>) {
         let Range { start: first, end } = self.offsets();
         let bytes = self.bytes();
 
-        let format = match open {
-            None => 1,
-            Some(_) if earlier.iter().all(|entry| entry.origin.is_none()) => 2,
-            Some(_) => FORMAT,
-        };
-        let open = open.map(|before| self.open(before, &aborted));
+        let has_origins = earlier.iter().any(|entry| entry.origin.is_some());
+        let format = if has_origins { FORMAT } else { 2 };
+        let open = self.open(open, &aborted);
         aborted.retain(|abort| abort.last < end || !mutations::only_aborted_with_marker());
         let max_timestamp = self.blocks.iter().map(|block| block.max_timestamp).max().unwrap_or(-1);
-        let trailer =
-            Trailer { blocks: self.blocks, aborted, earlier, open: open.unwrap_or_default() };
+        let trailer = Trailer { blocks: self.blocks, aborted, earlier, open };
 
         let mut encoded = trailer.encode_to_vec();
         encoded.put_u32_le(u32::try_from(encoded.len()).unwrap_or(u32::MAX));

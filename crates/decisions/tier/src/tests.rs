@@ -32,7 +32,7 @@ fn object(offset: i64, time: i64, earlier: Vec<TierObject>) -> (TierObject, Trai
     let named =
         TierObject { cluster_id: CLUSTER.into(), random: offset as u64, ..Default::default() };
     let aborted = vec![Aborted { producer_id: 5, first: offset, last: offset + 9 }];
-    let (object, trailer, chunks) = builder.finish(named, aborted, earlier, None);
+    let (object, trailer, chunks) = builder.finish(named, aborted, earlier, Vec::new());
     (object, trailer, chunks.concat().into())
 }
 
@@ -58,8 +58,15 @@ fn catalog(number: u64, random: u64) -> TierCatalog {
 }
 
 #[test]
-fn an_object_matches_its_golden_file_and_each_damaged_byte_is_detected() {
-    let (object, trailer, bytes) = object(8, 3, vec![object(7, 2, Vec::new()).0]);
+fn an_object_of_format_1_is_read_and_each_damaged_byte_is_detected() {
+    // Without an open transaction, only the last byte of an object shows its format.
+    let in_format_1 = |(object, trailer, bytes): (TierObject, Trailer, Bytes)| {
+        let bytes = Bytes::from([&bytes[..bytes.len() - 1], &[1]].concat());
+        let trailer_crc = chronik_types::crc32c(&bytes[object.trailer_position as usize..]);
+        (TierObject { trailer_crc, ..object }, trailer, bytes)
+    };
+    let (earlier, ..) = in_format_1(object(7, 2, Vec::new()));
+    let (object, trailer, bytes) = in_format_1(object(8, 3, vec![earlier]));
     assert_eq!(trailer.aborted.len(), 1);
     chronik_golden::check("tier/object-1", "object", &bytes);
     let read = |bytes: Bytes| {
@@ -82,7 +89,7 @@ fn a_list_with_an_object_of_another_topic_matches_its_golden_file() {
         TierObject { origin: Some(TopicId(Uuid([2; 16])).into()), ..object(7, 2, Vec::new()).0 };
     let named = TierObject { cluster_id: CLUSTER.into(), generation: 4, ..Default::default() };
     let (list, trailer, chunks) =
-        ObjectBuilder::new(8).finish(named, Vec::new(), vec![foreign], Some(Vec::new()));
+        ObjectBuilder::new(8).finish(named, Vec::new(), vec![foreign], Vec::new());
 
     let bytes = chunks.concat();
     chronik_golden::check("tier/object-3", "list", &bytes);
@@ -214,7 +221,7 @@ fn an_upload_is_due_when_records_fill_an_object_or_have_waited() {
             &pointer,
             &local,
             pending,
-            UploadTimes { now, interval: Duration::from_secs(1), removal: None },
+            UploadTimes { now, interval: Duration::from_secs(1), removal: Duration::MAX },
             sizes,
         )
         .map(|it| it.takes_all)
@@ -247,7 +254,7 @@ fn a_backup_follows_a_removal_after_one_interval_for_each_object_or_at_the_limit
         let times = UploadTimes {
             now: Timestamp(seconds * 1_000),
             interval: Duration::from_secs(1),
-            removal: Some(Duration::from_secs(9)),
+            removal: Duration::from_secs(9),
         };
         let upload = Upload::due(
             &pointer,
@@ -384,9 +391,9 @@ fn every_mutation_is_detected_by_a_test() {
     let detected_by: [(&str, fn()); 8] = [
         (
             "only_aborted_with_marker",
-            an_object_matches_its_golden_file_and_each_damaged_byte_is_detected,
+            an_object_of_format_1_is_read_and_each_damaged_byte_is_detected,
         ),
-        ("skip_block_crc", an_object_matches_its_golden_file_and_each_damaged_byte_is_detected),
+        ("skip_block_crc", an_object_of_format_1_is_read_and_each_damaged_byte_is_detected),
         (
             "skip_tier_comparison",
             a_log_continues_a_tier_if_it_has_its_last_record_or_starts_after_it,

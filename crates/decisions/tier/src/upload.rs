@@ -32,9 +32,8 @@ pub struct UploadTimes {
     pub now: Timestamp,
     /// The longest wait of a record.
     pub interval: Duration,
-    /// The longest time for which a backup keeps records that its log has removed; `None` for no
-    /// limit.
-    pub removal: Option<Duration>,
+    /// The longest time for which a backup keeps records that its log has removed.
+    pub removal: Duration,
 }
 
 impl UploadTimes {
@@ -83,7 +82,7 @@ impl Upload {
             _ if is_replaced => empty(old.log_start),
             _ => old.clone(),
         };
-        if is_backup && base.newest.is_none() && times.removal.is_some() {
+        if is_backup && base.newest.is_none() {
             base.copied_ms = times.now.0;
             base.compacted_end = local.compacted_end;
         }
@@ -109,15 +108,13 @@ fn is_removal_due(
     times: UploadTimes,
     sizes: Sizes,
 ) -> bool {
-    let Some(wait_max) = times.removal else { return false };
-
     // The sizes do not show each removal, because a compaction can make a compressed batch larger.
     let has_shrunk = backup.bytes > local.bytes.saturating_sub(pending_bytes);
     let is_compacted = backup.newest.is_some() && local.compacted_end > backup.compacted_end;
 
     // With this wait, the new copies cost about one more request for each interval.
     let objects = u32::try_from(local.bytes / sizes.object_bytes as u64 + 1).unwrap_or(u32::MAX);
-    let wait = times.interval.saturating_mul(objects).min(wait_max);
+    let wait = times.interval.saturating_mul(objects).min(times.removal);
     (has_shrunk || is_compacted) && times.since(backup.copied_ms) >= wait
 }
 

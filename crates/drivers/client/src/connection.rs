@@ -24,7 +24,7 @@ use chronik_protocol::{
     codec::{Request, Versioned},
     header,
 };
-use chronik_security::sasl::{ClientCredentials, SaltedPassword};
+use chronik_security::sasl::ClientCredentials;
 use chronik_types::HostPort;
 use futures_util::future::BoxFuture;
 use tokio::{
@@ -83,8 +83,6 @@ pub struct Security {
     pub login: Option<ClientCredentials>,
     /// The tokens that replace the password of the login.
     pub tokens: Option<Arc<Tokens>>,
-    /// The value that replaces the password of a login with SCRAM.
-    pub salted_password: Option<SaltedPassword>,
 }
 
 /// A connection to a broker. Clones share the connection, which is closed with the last one.

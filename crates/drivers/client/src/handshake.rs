@@ -12,9 +12,7 @@ use chronik_protocol::{
         ApiVersionsRequest, MetadataRequest, SaslAuthenticateRequest, SaslHandshakeRequest,
     },
 };
-use chronik_security::sasl::{
-    ClientCredentials, ClientExchange, Mechanism, NONCE_BYTES, SaltedPassword,
-};
+use chronik_security::sasl::{ClientCredentials, ClientExchange, Mechanism, NONCE_BYTES};
 use chronik_types::ErrorCode;
 
 use crate::Security;
@@ -84,15 +82,13 @@ impl<T: Transport> Handshake<'_, T> {
         version: i16,
     ) -> Result<Option<Duration>, ConnectFailure> {
         let Some(tokens) = &security.tokens else {
-            return self
-                .authenticate(credentials, security.salted_password.as_ref(), version)
-                .await;
+            return self.authenticate(credentials, version).await;
         };
 
         let password =
             tokens.get().await.map_err(|error| ConnectFailure::Login(error.to_string()))?;
         let with_token = ClientCredentials { password, ..credentials.clone() };
-        let result = self.authenticate(&with_token, None, version).await;
+        let result = self.authenticate(&with_token, version).await;
         if matches!(result, Err(ConnectFailure::Login(_))) {
             tokens.discard().await;
         }
@@ -124,7 +120,6 @@ impl<T: Transport> Handshake<'_, T> {
     async fn authenticate(
         &mut self,
         credentials: &ClientCredentials,
-        salted_password: Option<&SaltedPassword>,
         version: i16,
     ) -> Result<Option<Duration>, ConnectFailure> {
         self.select_mechanism(credentials).await?;
@@ -132,9 +127,6 @@ impl<T: Transport> Handshake<'_, T> {
         let mut nonce = [0; NONCE_BYTES];
         aws_lc_rs::rand::fill(&mut nonce).map_err(io::Error::other)?;
         let (mut exchange, mut message) = ClientExchange::begin(credentials, nonce);
-        if let Some(salted) = salted_password {
-            exchange.use_salted_password(salted);
-        }
 
         loop {
             let request = SaslAuthenticateRequest { auth_bytes: message.into() };

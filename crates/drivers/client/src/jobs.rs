@@ -1,4 +1,4 @@
-//! Queues without members and sessions, by the private APIs of Chronik. Older brokers close the connection at these requests.
+//! Queues without members and sessions, by the private APIs of Chronik. Other brokers close the connection at these requests.
 
 use std::{sync::Arc, time::Duration};
 

@@ -84,10 +84,7 @@ pub use reader::{Fetched, Range, ReadOptions, Reader};
 pub use record::{ConsumedRecord, Record, RecordHeader};
 pub use route::{NodeTransport, Route};
 pub use routing::Results;
-pub use share::{
-    Confirmations, Delivery, Outcome, ShareConsumer, ShareOptions,
-    parts::{Acquisition, ShareMembership, ShareSession},
-};
+pub use share::{Confirmations, Delivery, Outcome, ShareConsumer, ShareOptions};
 pub use source::InvalidSource;
 pub use tls::{ClientTls, InvalidTls, TlsSettings};
 pub use tokens::{

@@ -14,13 +14,9 @@ pub enum Route {
     /// With sockets, at the advertised addresses.
     #[default]
     Advertised,
-    /// With sockets, at the addresses that this function returns instead of advertised ones. It must not block.
-    Mapped(Arc<MapAddress>),
     /// Through the node in which the client runs. Addresses then only name the brokers in errors.
     Node(Arc<dyn NodeTransport>),
 }
-
-type MapAddress = dyn Fn(&Broker) -> Option<HostPort> + Send + Sync;
 
 /// The connections of a client inside a node. They have their user from the start, and need neither TLS nor a login.
 pub trait NodeTransport: Send + Sync {
@@ -47,7 +43,6 @@ impl Route {
     pub(crate) fn destination(&self, broker: &Broker) -> Destination {
         match self {
             Self::Advertised => Destination::at(&broker.address),
-            Self::Mapped(map) => Destination::at(map(broker).as_ref().unwrap_or(&broker.address)),
             Self::Node(_) => {
                 Destination { address: broker.address.clone(), broker: Some(broker.id) }
             }
@@ -59,7 +54,6 @@ impl fmt::Debug for Route {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.write_str(match self {
             Self::Advertised => "Advertised",
-            Self::Mapped(_) => "Mapped",
             Self::Node(_) => "Node",
         })
     }

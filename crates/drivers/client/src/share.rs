@@ -15,7 +15,6 @@
 mod acknowledgements;
 mod acquired;
 mod heartbeats;
-pub(crate) mod parts;
 mod session;
 
 use std::{
@@ -329,12 +328,7 @@ impl ShareConsumer {
             if max_records > 0 {
                 self.last_asked = Some(*leader);
                 let options = ShareOptions { max_records, is_exact };
-                let demand = Demand {
-                    options,
-                    wait,
-                    bytes_max: RESPONSE_BYTES,
-                    defaults_to_earliest: false,
-                };
+                let demand = Demand { options, wait };
                 self.start(*leader, Purpose::Fetch(demand));
             }
         }

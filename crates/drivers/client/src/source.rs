@@ -100,7 +100,6 @@ impl Options {
             tls: source.uses_tls.then(|| tls(source)).transpose()?,
             login: (!source.mechanism.is_empty()).then(|| login(source)).transpose()?,
             tokens: token_source(source).map(Tokens::new).map(Arc::new),
-            salted_password: None,
         };
         let connection = ConnectionOptions { security, ..connection };
         Ok(Self { bootstrap: bootstrap.ok_or(InvalidSource::Address)?, connection })

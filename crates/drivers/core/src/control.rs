@@ -1,4 +1,4 @@
-//! Control messages between nodes: their encoding in each protocol version, and the calls in `detour`.
+//! Control messages between nodes: their encoding, and the calls in `detour`.
 //!
 //! **Invariants**
 //! - A request with an unknown field or variant is rejected, never handled in part. A sender
@@ -13,12 +13,10 @@ pub mod detour;
 pub mod feature_requests;
 pub mod protobuf;
 mod schema;
-pub mod version_1;
 
 use chronik_peer::Message;
 
-use self::protobuf::Protobuf;
-use self::version_1::Positional;
+pub use self::protobuf::Protobuf;
 
 pub use chronik_protocol::node_messages::control as kind;
 
@@ -27,21 +25,13 @@ pub use chronik_protocol::node_messages::control as kind;
 #[error("malformed or unsupported message")]
 pub struct DecodeError;
 
-/// The content of a message.
-pub trait Content: Protobuf + Positional {}
-
-impl<T: Protobuf + Positional> Content for T {}
-
 /// The head is a protobuf message with the content in this field.
 const CONTENT_TAG: u32 = 1;
 
 /// The message of this kind with `content`, in a protocol version.
-pub fn encode(kind: u16, content: &impl Content, version: u32) -> Message {
+pub fn encode(kind: u16, content: &impl Protobuf, version: u32) -> Message {
     let mut head = Vec::new();
-    match version {
-        1 => content.encode(&mut head),
-        _ => content.put_field(CONTENT_TAG, &mut head),
-    }
+    content.put_field(CONTENT_TAG, &mut head);
     Message { version, ..Message::new(kind, head) }
 }
 
@@ -49,7 +39,7 @@ pub fn encode(kind: u16, content: &impl Content, version: u32) -> Message {
 ///
 /// # Errors
 /// If the message is of another kind, malformed, or has an unknown field or variant.
-pub fn decode_request<T: Content>(kind: u16, message: &Message) -> Result<T, DecodeError> {
+pub fn decode_request<T: Protobuf>(kind: u16, message: &Message) -> Result<T, DecodeError> {
     let content: T = decode_response(kind, message)?;
     // The encoding of known fields is unique, so another length means an unknown field.
     let is_whole = encode(kind, &content, message.version).head.len() == message.head.len();
@@ -60,10 +50,9 @@ pub fn decode_request<T: Content>(kind: u16, message: &Message) -> Result<T, Dec
 ///
 /// # Errors
 /// If the message is of another kind, malformed, or has an unknown variant.
-pub fn decode_response<T: Content>(kind: u16, message: &Message) -> Result<T, DecodeError> {
-    match message.version {
-        _ if message.kind != kind => Err(DecodeError),
-        1 => T::from_bytes(&message.head),
-        _ => T::get_field(&message.head, CONTENT_TAG),
+pub fn decode_response<T: Protobuf>(kind: u16, message: &Message) -> Result<T, DecodeError> {
+    if message.kind != kind {
+        return Err(DecodeError);
     }
+    T::get_field(&message.head, CONTENT_TAG)
 }

@@ -33,8 +33,11 @@ pub mod unclean_recovery;
 use std::time::Duration;
 
 use chronik_config::BootstrapUser;
-use chronik_controller::{Bootstrap, Context, Controller, Request, ScramChange, initial_features};
+use chronik_controller::{
+    Bootstrap, Context, Controller, MigrationRefusal, Request, ScramChange, initial_features,
+};
 use chronik_env::Env;
+use chronik_log::Volume;
 use chronik_metadata::MetadataImage;
 use chronik_peer::{Peers, Suspicions};
 use chronik_raft::{Leadership, MetadataNode};
@@ -66,6 +69,7 @@ pub fn start(
     env: Env,
     metadata: MetadataNode,
     peers: Peers,
+    storage: Volume,
     cluster_id: Uuid,
     options: &Options,
     metrics: ClusterMetrics,
@@ -80,6 +84,7 @@ pub fn start(
         suspicions: metadata.suspicions(),
         env,
         metadata,
+        storage,
         cluster_id,
         bootstrap_users: options.bootstrap_users.clone(),
         queue,
@@ -116,6 +121,8 @@ struct ControllerRuntime {
     env: Env,
     metadata: MetadataNode,
     controller: Controller,
+    /// The volume of the metadata log. Its failure ends the node.
+    storage: Volume,
     cluster_id: Uuid,
     /// Created together with the cluster.
     bootstrap_users: Vec<BootstrapUser>,
@@ -138,7 +145,11 @@ impl ControllerRuntime {
     async fn run(mut self) {
         loop {
             let Some(leadership) = self.wait_for_activation().await else { return };
-            self.activate(leadership);
+            if let Err(refusal) = self.activate(leadership) {
+                self.storage.fail(refusal.to_string());
+                return;
+            }
+
             let active = ActiveController::new(leadership, self.metadata.lease());
             let reason = active.run(&mut self).await;
             self.controller.deactivate();
@@ -182,8 +193,9 @@ impl ControllerRuntime {
         }
     }
 
-    /// Activates the controller with the committed image. It sets the ID of a new cluster, and the first users.
-    fn activate(&mut self, leadership: Leadership) {
+    /// Activates the controller with the committed image. It migrates an old cluster, and sets the ID of a new one and the
+    /// first users.
+    fn activate(&mut self, leadership: Leadership) -> Result<(), MigrationRefusal> {
         if self.logged_epoch != Some(leadership.epoch) {
             self.logged_epoch = Some(leadership.epoch);
             tracing::info!(epoch = leadership.epoch.0, "became leader");
@@ -202,6 +214,7 @@ impl ControllerRuntime {
         }
 
         self.controller.activate(self.env.clock.monotonic(), term(leadership.epoch), image);
+        self.controller.migrate(self.metadata.members().len())?;
         if let Some(previous) = self.metadata.take_previous_leader(leadership.epoch) {
             self.controller.set_previous_leader(previous.leader, previous.last_contact);
         }
@@ -215,6 +228,7 @@ impl ControllerRuntime {
             // The responses to later requests depend on this batch, so its own response is not needed.
             let _ = self.controller.handle(&self.context(), Request::Bootstrap(bootstrap));
         }
+        Ok(())
     }
 
     fn context(&self) -> Context {

@@ -11,7 +11,7 @@ use chronik_protocol::validate::{BatchRules, ValidBatch, validate_batch};
 use chronik_types::{BrokerId, ErrorCode, Timestamp};
 
 use crate::Core;
-use crate::control::{self, Content, kind};
+use crate::control::{self, Protobuf, kind};
 use crate::error::RequestError;
 use crate::partition::Partition;
 
@@ -43,7 +43,7 @@ pub struct LeaderAppend<C> {
     pub target: fn(&Core, &C) -> Target,
 }
 
-impl<C: Content + Sync> LeaderAppend<C> {
+impl<C: Protobuf + Sync> LeaderAppend<C> {
     /// Appends one batch. After an error, it may have been appended.
     pub async fn send(
         &self,

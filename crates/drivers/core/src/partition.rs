@@ -42,7 +42,7 @@ use chronik_log::{
     AppendInfo, AppendOrigin, AppendPermit, Log, LogListener as _, TransactionStart, TruncateError,
     VerificationGuard,
 };
-use chronik_metadata::{MinIsrRule, Partition as PartitionState, SlowReplicas};
+use chronik_metadata::{Partition as PartitionState, SlowReplicas};
 use chronik_protocol::validate::ValidBatch;
 use chronik_types::{ErrorCode, LeaderEpoch, Offset, Purged, TopicPartition};
 use parking_lot::{Mutex, RwLock};
@@ -96,7 +96,6 @@ pub struct Partition {
 pub struct CommittedState {
     pub state: PartitionState,
     pub mode: PartitionMode,
-    pub min_isr_rule: MinIsrRule,
     pub slow_replicas: SlowReplicas,
 }
 

@@ -5,7 +5,6 @@ use std::sync::atomic::AtomicBool;
 use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 
-use chronik_controller::{RECORD_VERSION, RECOVERY_LEVEL, RELEASE_14_LEVEL};
 use chronik_env::{Env, LogLimit};
 use chronik_log::VolumeHealth;
 use chronik_log::{AdmitError, AppendPermit, Storage};
@@ -159,16 +158,6 @@ impl Core {
         let own = *self.controller.broker_epoch().borrow();
         let registered = image.broker(self.options.node_id).map(|broker| broker.epoch);
         own.is_some() && own == registered || mutations::lead_unregistered()
-    }
-
-    /// Whether all nodes support the messages of [`RECOVERY_LEVEL`].
-    pub fn has_recovery_level(&self) -> bool {
-        self.committed.borrow().image.feature(RECORD_VERSION) >= Some(RECOVERY_LEVEL)
-    }
-
-    /// Whether all nodes support the messages of [`RELEASE_14_LEVEL`].
-    pub fn has_release_14_level(&self) -> bool {
-        self.committed.borrow().image.feature(RECORD_VERSION) >= Some(RELEASE_14_LEVEL)
     }
 
     /// What the controller has found about the speed of this node's disks.

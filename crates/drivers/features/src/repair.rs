@@ -110,8 +110,6 @@ pub enum Obstacle {
     NoWholeCopy,
     #[error("{} may have a copy, but does not provide it", messages::name_of(*.0))]
     Unavailable(BrokerId),
-    #[error("a compacted log is copied only after the upgrade of the cluster is complete")]
-    Upgrade,
     #[error("the log is being compacted or truncated, or a reader needs its segments")]
     Busy,
     #[error("{0}")]

@@ -12,9 +12,7 @@ use std::fmt;
 use std::sync::Arc;
 use std::time::Duration;
 
-use chronik_controller::{
-    AlterConsoleSession, CONSOLE_SESSIONS_LEVEL, RECORD_VERSION, Request, Response, SessionVersion,
-};
+use chronik_controller::{AlterConsoleSession, Request, Response, SessionVersion};
 use chronik_core::Core;
 use chronik_core::feature::Feature;
 use chronik_core::metrics::series::{Label, gauges};
@@ -53,8 +51,6 @@ pub struct Sessions {
 pub enum SessionError {
     #[error("the session has changed or ended")]
     Outdated,
-    #[error("the upgrade of the cluster is not finished")]
-    UnfinishedUpgrade,
     #[error("the metadata quorum does not respond")]
     NoQuorum,
     #[error("the controller has rejected the session with {0:?}")]
@@ -143,10 +139,6 @@ impl Sessions {
         self.core.image().console_sessions().get(id).cloned()
     }
 
-    fn has_level(&self) -> bool {
-        self.core.image().feature(RECORD_VERSION) >= Some(CONSOLE_SESSIONS_LEVEL)
-    }
-
     fn is_in_outage(&self) -> bool {
         self.core.now() < *self.outage_end.lock()
     }
@@ -160,26 +152,10 @@ impl Sessions {
     }
 
     async fn commit_logout(&self, id: &str) -> Result<(), SessionError> {
-        // An outdated image can lack the level with which another node has stored the session.
-        if !self.has_level() {
-            self.catch_up().await;
-            if self.is_in_outage() {
-                return Err(SessionError::NoQuorum);
-            }
-        }
-
-        match self.send(AlterConsoleSession::Remove(id.to_owned())).await {
-            // Lowering the level has ended all sessions.
-            Err(SessionError::UnfinishedUpgrade) => Ok(()),
-            result => result,
-        }
+        self.send(AlterConsoleSession::Remove(id.to_owned())).await
     }
 
     async fn send(&self, change: AlterConsoleSession) -> Result<(), SessionError> {
-        if !self.has_level() {
-            return Err(SessionError::UnfinishedUpgrade);
-        }
-
         let request = Request::AlterConsoleSession(change);
         let response = self.core.controller.send(request, self.core.after(CHANGE_TIMEOUT)).await;
         let Ok(Response::AlterConsoleSession(result)) = response else {

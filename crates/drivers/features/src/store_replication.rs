@@ -72,8 +72,7 @@ impl StoreReplication {
         loop {
             let image = self.core.image();
             let is_owner = self.store.is_owner(&image);
-            // After a downgrade, no node would delete the objects.
-            objects.set_allowed(is_owner && self.core.has_release_14_level());
+            objects.set_allowed(is_owner);
 
             if is_owner {
                 objects.probe_if_due().await;

@@ -3,7 +3,7 @@
 //! | owner | task | module |
 //! |---|---|---|
 //! | the writer of a table | rounds, merges, commits | `writer`, `round`, `replace`, `rewrite`, `commit`, `files` |
-//! | one broker | the new format for idle tables | `upgrade` |
+//! | one broker | the new format for idle tables | `migration` |
 //! | each partition leader | reads for writers | `leader` |
 //! | each broker | the catalog, commands | `catalog`, `api`, `progress` |
 //! | the writer, and commands | missing and damaged files | `damage` |
@@ -31,13 +31,13 @@ mod first_rows;
 mod given_up;
 mod leader;
 pub mod messages;
+mod migration;
 mod progress;
 mod replace;
 mod report;
 mod rewrite;
 mod round;
 mod stopped;
-mod upgrade;
 mod writer;
 
 use std::collections::{BTreeMap, BTreeSet};
@@ -264,7 +264,7 @@ async fn run(tables: Arc<Tables>) {
         return;
     }
 
-    tables.core.spawn(upgrade::run(Arc::clone(&tables)));
+    tables.core.spawn(migration::run(Arc::clone(&tables)));
     tables.core.spawn(stopped::run(Arc::clone(&tables)));
     loop {
         tables.assign();

@@ -198,8 +198,7 @@ async fn run(tier: Arc<Tier>) {
     let is_needed = committed.wait_for(|now| {
         let is_used =
             now.image.catalogs().next().is_some() || now.image.running_restore().is_some();
-        chronik_controller::check_tier_level(&now.image).is_ok()
-            && (tier.store.exists_for(&now.image) || is_used)
+        tier.store.exists_for(&now.image) || is_used
     });
 
     if tier.core.options.cluster.roles.broker && is_needed.await.is_ok() {
@@ -279,7 +278,7 @@ impl Feature for Tier {
     ) {
         // A topic with a tier keeps it if the defaults change, because its records are not on disk.
         mode.has_older_records |= image.has_tier(topic.id)
-            || partition::configured_kind(image, &topic.name, config) == TierKind::Tiered;
+            || partition::configured_kind(&topic.name, config) == TierKind::Tiered;
     }
 
     fn set_partition_mode(

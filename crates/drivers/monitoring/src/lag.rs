@@ -14,7 +14,6 @@ use std::collections::{BTreeMap, BTreeSet, HashMap};
 use std::sync::Arc;
 use std::time::Duration;
 
-use chronik_controller::{OPERATIONS_LEVEL, RECORD_VERSION};
 use chronik_coordinator::group::GroupPosition;
 use chronik_coordinator_runtime::share_groups;
 use chronik_core::control::kind;
@@ -78,17 +77,9 @@ pub struct LagMeter {
     times: Mutex<HashMap<Position, Timestamp>>,
 }
 
-/// Whether all nodes respond to [`kind::DESCRIBE_UNREAD`] and read summaries with topics and groups.
-pub fn is_measured(monitoring: &Monitoring) -> bool {
-    monitoring.core.committed.borrow().image.feature(RECORD_VERSION) >= Some(OPERATIONS_LEVEL)
-}
-
 impl LagMeter {
     /// The lags of all groups. Those of one group follow each other, by topic.
     pub async fn measure(&self, monitoring: &Arc<Monitoring>) -> Vec<PartitionLag> {
-        if !is_measured(monitoring) {
-            return Vec::new();
-        }
         let image = monitoring.core.image();
         let readers = group_readers(monitoring, &image).await;
 

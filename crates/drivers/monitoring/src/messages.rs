@@ -23,19 +23,3 @@ chronik_core::messages! {
         1 = node, 2 = seconds, 3 = produced_bytes, 4 = fetched_bytes, 5 = produce_micros,
     }
 }
-
-chronik_core::layouts! {
-    struct ClientName { principal, client_id, host, software }
-    struct Usage {
-        requests, received_bytes, sent_bytes, segment_bytes, errors, throttled_ms, late_fetches,
-        pause_ms, response_ms,
-    }
-    struct ClientReport { node, name, connections, seconds, usage }
-    struct ReadPosition { topic_id, partition, offset, needs_time }
-    struct Unread { end, time_ms, has_no_records; start }
-    struct DiskTimes { node, sync_ms, sync_p99_ms, write_p99_ms; needs_journal_volume }
-    struct Latency { apis, slowest, disks; store_replication_nodes }
-    struct ApiLatency { api, requests, phases }
-    struct SlowRequest { node, time, api, client_id, topic, phases }
-    struct TrafficReport { node, seconds, produced_bytes, fetched_bytes, produce_micros }
-}

@@ -22,7 +22,6 @@ use tokio_rustls::TlsConnector;
 use crate::{
     ClusterSecret, HandshakeRejection, RejectionCode,
     cluster_secret::{ExporterValue, Role},
-    first_release,
     handshake::{HandshakeError, read_envelope},
     hello_codec::{
         HelloError, HelloResponse, contents, decode_hello_response, decode_proofs,
@@ -90,9 +89,6 @@ impl Handshaking {
                 socket.flush().await?;
                 match decode_hello_response(read_envelope(&mut socket, &mut read).await?)? {
                     HelloResponse::TlsAccepted if read.is_empty() => {}
-                    response if first_release::is_of_first_release(&response) => {
-                        return Err(first_release::rejection().into());
-                    }
                     HelloResponse::Rejected(rejection) => return Err(rejection.into()),
                     _ => return Err(HelloError::UnknownProtocol.into()),
                 }

@@ -13,7 +13,6 @@ use tokio::{sync::watch, time::timeout};
 use crate::{
     Address, Authentication, CallError, Channel, ConnectionPurpose, HandshakeRejection, Hello,
     Identity, IdentityCell, OpenError, Options, RejectionCode, VERSIONS, VersionRange,
-    first_release::FirstReleaseDetector,
     handshake::{self, HandshakeError, HandshakePeer},
     hello_codec::ServerHello,
     mutations,
@@ -69,7 +68,6 @@ pub(crate) struct LocalNode {
     pub identity: Arc<IdentityCell>,
     pub options: Options,
     pub suspects: Suspects,
-    pub first_release: FirstReleaseDetector,
     /// The lowest protocol version of new connections. It only increases.
     pub version_min: AtomicU32,
     /// The text of a rejection with [`RejectionCode::DeclaredLost`].
@@ -77,6 +75,11 @@ pub(crate) struct LocalNode {
 }
 
 impl LocalNode {
+    /// The protocol versions of new connections.
+    pub(crate) fn versions(&self) -> VersionRange {
+        VersionRange { min: self.version_min.load(Ordering::Relaxed), ..VERSIONS }
+    }
+
     /// Makes one attempt to connect to `target`. Fails if `expected_node` is set and another node
     /// responds.
     pub(crate) fn connect<'a>(
@@ -90,10 +93,7 @@ impl LocalNode {
             let local = self.identity.get();
             let hello = Hello {
                 identity: local.clone(),
-                versions: VersionRange {
-                    min: self.version_min.load(Ordering::Relaxed),
-                    ..VERSIONS
-                },
+                versions: self.versions(),
                 channel,
                 purpose,
                 expected_node,
@@ -104,12 +104,7 @@ impl LocalNode {
             let connect = async |authentication| -> Result<_, HandshakeError> {
                 let stream = net::connect(&target.host, target.port).await?;
                 stream.set_nodelay(true)?;
-                let peer = handshake::connect(Box::new(stream), &hello, authentication).await?;
-                // The first release has no authentication.
-                if peer.version == 1 && matches!(authentication, &Authentication::None) {
-                    self.first_release.check(&peer.hello.identity, target).await?;
-                }
-                Ok(peer)
+                handshake::connect(Box::new(stream), &hello, authentication).await
             };
             let attempt = async {
                 let authentication = &self.options.authentication;

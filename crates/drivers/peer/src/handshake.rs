@@ -9,8 +9,8 @@ use chronik_types::{BrokerId, DirectoryId};
 use tokio::io::AsyncReadExt;
 
 use crate::{
-    Authentication, BoxFuture, HandshakeRejection, Hello, Identity, Options, PeerService,
-    RejectionCode, VERSIONS, VersionRange,
+    Authentication, HandshakeRejection, Hello, Identity, Options, PeerService, RejectionCode,
+    VersionRange,
     authentication::Handshaking,
     cluster_secret::Role,
     hello_codec::{
@@ -59,10 +59,6 @@ pub(crate) struct HandshakePeer<T> {
     pub already_read: BytesMut,
 }
 
-/// Checks a peer with an older protocol version.
-pub(crate) type ReleaseCheck<'a> =
-    dyn Fn(Identity, u32) -> BoxFuture<'a, Result<(), HandshakeRejection>> + Sync + 'a;
-
 /// Client side: sends `hello` and waits for the response.
 pub(crate) async fn connect(
     socket: BoxedSocket,
@@ -92,7 +88,7 @@ pub(crate) async fn accept(
     local: &Identity,
     options: &Options,
     service: &dyn PeerService,
-    check_release: &ReleaseCheck<'_>,
+    versions: VersionRange,
 ) -> Result<HandshakePeer<Hello>, HandshakeError> {
     let (mut connection, received) =
         Handshaking::accept(socket, already_read, &options.authentication).await?;
@@ -102,13 +98,9 @@ pub(crate) async fn accept(
                 HandshakeRejection::new(RejectionCode::InvalidHello, error.to_string())
             })
         })
-        .and_then(|hello| check_hello(&hello, local, service).map(|version| (hello, version)));
-    let result = match result {
-        Ok((hello, version)) if version < VERSIONS.max => {
-            check_release(hello.identity.clone(), version).await.map(|()| (hello, version))
-        }
-        other => other,
-    };
+        .and_then(|hello| {
+            check_hello(&hello, local, service, versions).map(|version| (hello, version))
+        });
     let response = match &result {
         Ok((_, version)) => HelloResponse::Accepted(ServerHello {
             identity: local.clone(),
@@ -129,8 +121,9 @@ fn check_hello(
     hello: &Hello,
     local: &Identity,
     service: &dyn PeerService,
+    versions: VersionRange,
 ) -> Result<u32, HandshakeRejection> {
-    let version = common_version(VERSIONS, hello.versions)?;
+    let version = common_version(versions, hello.versions)?;
     check_pair(local, &hello.identity)?;
     ExpectedPeer { node: hello.expected_node, directory: hello.expected_directory }.check(local)?;
     service.admit(hello)?;

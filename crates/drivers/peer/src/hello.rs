@@ -6,8 +6,8 @@ use chronik_types::{BrokerId, DirectoryId};
 
 use crate::{Channel, Identity};
 
-/// The protocol versions that this build supports; `docs/formats/internal.md` lists their differences.
-pub const VERSIONS: VersionRange = VersionRange { min: 1, max: 15 };
+/// The protocol versions of the previous release and of this one; `docs/formats/internal.md` lists their differences.
+pub const VERSIONS: VersionRange = VersionRange { min: 14, max: 15 };
 
 /// A range of protocol versions.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

@@ -191,7 +191,7 @@ pub(crate) fn encode_hello_response(response: &HelloResponse) -> Bytes {
             identity: Some(identity_fields(&hello.identity)),
             version: hello.version,
             keepalive_timeout_ms: millis(hello.keepalive_timeout),
-            release: (hello.version > 1).then(|| hello.release.clone()),
+            release: Some(hello.release.clone()),
         }),
         HelloResponse::Rejected(rejection) => {
             let end = rejection.text.floor_char_boundary(TEXT_BYTES_MAX);

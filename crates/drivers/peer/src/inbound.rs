@@ -10,10 +10,11 @@ use tokio::{
 };
 
 use crate::{
-    ConnectionPurpose, Hello, Identity, Options, PeerService, PeerStream, call_server,
+    ConnectionPurpose, Hello, Identity, Options, PeerService, PeerStream, VersionRange,
+    call_server,
     connection::{ConnectionError, FramedConnection},
     frame::FrameType,
-    handshake::{self, HandshakeError, HandshakePeer, ReleaseCheck},
+    handshake::{self, HandshakeError, HandshakePeer},
     secure_channel::BoxedSocket,
     stream_driver,
     stream_queues::StreamQueues,
@@ -26,10 +27,10 @@ pub(crate) async fn handshake(
     local: &Identity,
     options: &Options,
     service: &dyn PeerService,
-    check_release: &ReleaseCheck<'_>,
+    versions: VersionRange,
 ) -> Result<HandshakePeer<Hello>, HandshakeError> {
     let limit = options.connect_timeout;
-    let peer = handshake::accept(socket, already_read, local, options, service, check_release);
+    let peer = handshake::accept(socket, already_read, local, options, service, versions);
     timeout(limit, peer).await.unwrap_or(Err(HandshakeError::TimedOut(limit)))
 }
 

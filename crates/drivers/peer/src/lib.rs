@@ -40,7 +40,6 @@ mod connection;
 mod crash_detector;
 mod dialer;
 mod error;
-mod first_release;
 mod frame;
 mod frame_reader;
 mod frame_writer;

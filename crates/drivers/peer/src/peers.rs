@@ -21,13 +21,11 @@ use tokio::{
 };
 
 use crate::{
-    Authentication, BoxFuture, CallError, Channel, ConnectionPurpose, HandshakeRejection, Hello,
-    Identity, IdentityCell, Message, OpenError, Options, PeerService, PeerStream, RejectionCode,
-    Release, VERSIONS, call_client,
+    BoxFuture, CallError, Channel, ConnectionPurpose, Hello, Identity, IdentityCell, Message,
+    OpenError, Options, PeerService, PeerStream, Release, VERSIONS, call_client,
     call_queue::CallQueue,
     connection::FramedConnection,
     dialer::{DialError, Dialer, LocalNode},
-    first_release::FirstReleaseDetector,
     frame::{EncodedFrame, FrameType},
     handshake::{HandshakeError, HandshakePeer},
     hello_codec::ServerHello,
@@ -84,7 +82,6 @@ impl Peers {
                 identity,
                 options,
                 suspects: Suspects::default(),
-                first_release: FirstReleaseDetector::default(),
                 version_min: VERSIONS.min.into(),
                 declared_lost: watch::Sender::default(),
             }),
@@ -252,8 +249,7 @@ impl Peers {
         }
     }
 
-    /// The release that runs as `node` at `address` now; `None` if it supports only protocol
-    /// version 1. A node responds as soon as it listens.
+    /// The release that runs as `node` at `address` now. A node responds as soon as it listens.
     ///
     /// # Errors
     /// See [`CallError`].
@@ -262,9 +258,9 @@ impl Peers {
         node: BrokerId,
         address: &Address,
         deadline: Monotonic,
-    ) -> Result<Option<Release>, CallError> {
+    ) -> Result<Release, CallError> {
         let peer = self.connect_once(address, Some(node), Channel::Control, deadline).await?;
-        Ok((peer.version > 1).then_some(peer.hello.release))
+        Ok(peer.hello.release)
     }
 
     /// The process that responds at `address` now. It responds as soon as it listens.
@@ -372,11 +368,8 @@ impl Peers {
         let LocalNode { identity, options, .. } = &*self.inner.local;
         let local = identity.get();
         let io = Box::new(io);
-        let check_release = |peer, version| -> BoxFuture<'_, _> {
-            Box::pin(self.inner.check_release(peer, version))
-        };
-        match inbound::handshake(io, already_read, &local, options, &*service, &check_release).await
-        {
+        let versions = self.inner.local.versions();
+        match inbound::handshake(io, already_read, &local, options, &*service, versions).await {
             Ok(peer) => {
                 self.inner.on_inbound_connection(peer.hello.identity.node_id);
                 Some(InboundConnection {
@@ -471,30 +464,6 @@ impl PeersInner {
         };
         let channels = Channel::ALL.map(|channel| (channel, outbound(channel))).into();
         RemoteNode { address, channels }
-    }
-
-    /// Rejects a node below the required version, or of the first release. A node that cannot be
-    /// probed now is probed by the first connection to it.
-    async fn check_release(&self, peer: Identity, version: u32) -> Result<(), HandshakeRejection> {
-        let LocalNode { options, first_release, version_min, .. } = &*self.local;
-        if version < version_min.load(Ordering::Relaxed) {
-            let text = format!(
-                "the cluster has finished an upgrade to a newer version than that of node {}; \
-                 upgrade that node, see docs/upgrading.md",
-                peer.node_id
-            );
-            return Err(HandshakeRejection::new(RejectionCode::UnsupportedVersion, text));
-        }
-        let authentication = &options.authentication;
-        let is_open =
-            matches!(authentication, Authentication::None) || authentication.is_optional();
-        let address =
-            self.nodes.lock().get(&peer.node_id).map(|node| node.address.borrow().clone());
-        let Some(address) = address.filter(|_| is_open && version == 1) else { return Ok(()) };
-        match timeout(options.connect_timeout / 4, first_release.check(&peer, &address)).await {
-            Ok(Err(HandshakeError::Rejected(rejection))) => Err(rejection),
-            _ => Ok(()),
-        }
     }
 
     /// Resets the backoff for `node`: a node that connects to this one is running.

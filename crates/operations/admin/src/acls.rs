@@ -19,17 +19,13 @@ use chronik_protocol::messages::{
 };
 use chronik_security::{
     Principal,
-    acl::{Acl, Host, Operation, PatternType, Permission, ResourceType, is_group_or_role},
+    acl::{Acl, Host, Operation, PatternType, Permission, ResourceType},
 };
 use chronik_types::ErrorCode;
 use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
 
-use crate::{
-    Result,
-    roles::{self, Support},
-    versions,
-};
+use crate::{Result, versions};
 
 /// Kafka's number for every value of a type.
 const ANY: i8 = 1;
@@ -159,43 +155,24 @@ pub async fn read(client: &Client) -> Result<Vec<Acl>> {
     Ok(acls)
 }
 
-/// Checks that the cluster is not known to ignore the principals of these entries.
-///
-/// # Errors
-/// An entry is for a group or role, and the cluster needs an upgrade for that.
-pub async fn check_principals(client: &Client, acls: &[Acl]) -> Result<()> {
-    if !acls.iter().any(|acl| is_group_or_role(&acl.principal)) {
-        return Ok(());
-    }
-
-    // A node of an earlier release would store a denial, and deny nothing.
-    let broker = client.any().await?;
-    match Support::of(&broker).await? {
-        Support::AfterUpgrade => Err(roles::unsupported()),
-        Support::Enabled | Support::Foreign => Ok(()),
-    }
-}
-
 /// Adds entries.
 ///
 /// # Errors
 /// See [`chronik_client::Error`]. The results can contain further errors.
 pub async fn add(client: &Client, mut acls: Vec<Acl>) -> Result<Results<Acl, ()>> {
-    check_principals(client, &acls).await?;
-
     let broker = client.any().await?;
     let is_chronik = versions::is_chronik(&broker).await?;
     for acl in &mut acls {
         let Ok(host) = Host::parse(&acl.host) else { continue };
         if acl.host.contains('/') && !versions::has_address_ranges(&broker).await? {
-            let message = "this cluster would ignore a range of addresses; it needs Kafka 4.4 or a \
-                           release of Chronik after 0.3.0, and a finished upgrade";
+            let message = "this cluster would ignore a range of addresses; it needs Kafka 4.4, or a \
+                           Chronik cluster of this or the previous release";
             let code = ErrorCode::UnsupportedVersion;
             let rejection = Rejection { code, message: Some(message.to_owned()) };
             return Err(rejection.about(format!("host {}", acl.host)));
         }
         // Kafka compares a single address as text.
-        if !acl.host.contains('/') && (!is_chronik || Host::requires_ranges(&acl.host)) {
+        if !acl.host.contains('/') && !is_chronik {
             acl.host = host.to_string().into();
         }
     }

@@ -1,50 +1,12 @@
 //! The number of in-sync replicas that a cluster needs for `acks=all`, which can depend on a reassignment and on
-//! slow disks. A node reports it. For Kafka and for releases before 0.14.0, it is derived from the reassignments.
+//! slow disks. A node reports it. For Kafka, it is derived from the setting.
 
 use std::collections::HashMap;
 
-use chronik_client::{Client, Partition, PartitionName};
+use chronik_client::{Client, Partition};
 use chronik_protocol::messages::{
     Cursor, DescribeTopicPartitionsRequest, DescribeTopicPartitionsTopicRequest,
 };
-
-use crate::{Result, lookup::Lookup, reassignments, rights::Right, versions};
-
-/// The level of Chronik's feature from which replicas that are being added do not raise the minimum.
-const MAINTENANCE_LEVEL: i16 = 12;
-
-/// The replicas whose number limits `min.insync.replicas`, for each partition in which not all replicas count. Only
-/// for clusters that do not report their minimum.
-#[derive(Debug, Default)]
-pub(crate) struct MinIsrLimits(pub(crate) HashMap<PartitionName, Vec<i32>>);
-
-impl MinIsrLimits {
-    pub(crate) async fn read(client: &Client) -> Result<Self> {
-        if counts_adding_replicas(client).await? {
-            return Ok(Self::default());
-        }
-
-        let moves = reassignments::ongoing(client).await?.into_values();
-        Ok(Self(moves.map(|moving| (moving.name, moving.from)).collect()))
-    }
-
-    async fn look_up(client: &Client) -> Lookup<Self> {
-        match counts_adding_replicas(client).await {
-            Ok(true) => Lookup::Known(Self::default()),
-            _ => Right::DESCRIBE_CLUSTER.look_up(client, Self::read(client)).await,
-        }
-    }
-
-    /// The replicas of a partition that count.
-    pub(crate) fn counted<'p>(&'p self, topic: &str, partition: &'p Partition) -> &'p [i32] {
-        self.0.get(&PartitionName::new(topic, partition.index)).unwrap_or(&partition.replicas)
-    }
-
-    /// The number of in-sync replicas that `acks=all` needs, if `min.insync.replicas` is `configured`.
-    pub(crate) fn minimum(&self, configured: usize, topic: &str, partition: &Partition) -> usize {
-        configured.min(self.counted(topic, partition).len())
-    }
-}
 
 /// The number of in-sync replicas that each partition of a topic needs for `acks=all`. `None` if the node does not tell.
 async fn reported_minimums(client: &Client, topic: &str) -> Option<HashMap<i32, usize>> {
@@ -70,12 +32,6 @@ async fn reported_minimums(client: &Client, topic: &str) -> Option<HashMap<i32, 
     (!minimums.is_empty()).then_some(minimums)
 }
 
-/// Whether replicas that are being added raise the minimum, as in Kafka.
-pub(crate) async fn counts_adding_replicas(client: &Client) -> Result<bool> {
-    let levels = versions::chronik_levels(&client.any().await?).await?;
-    Ok(levels.is_none_or(|(level, _)| level < MAINTENANCE_LEVEL))
-}
-
 /// The partitions of a topic that have a leader, and fewer in-sync replicas than `acks=all` needs.
 #[derive(Debug, Default)]
 pub struct BelowMinIsr {
@@ -83,8 +39,6 @@ pub struct BelowMinIsr {
     pub minimum: usize,
     /// The indexes of the partitions.
     pub partitions: Vec<i32>,
-    /// Whether the reassignments could not be read, so that these partitions may accept records after all.
-    pub is_uncertain: bool,
 }
 
 impl BelowMinIsr {
@@ -103,20 +57,7 @@ impl BelowMinIsr {
         }
 
         let Some(configured) = configured else { return Self::default() };
-        let below = |limits: &MinIsrLimits| {
-            Self::new(partitions, |partition| limits.minimum(configured, topic, partition))
-        };
-        let suspects = below(&MinIsrLimits::default());
-        if suspects.partitions.is_empty() {
-            return suspects;
-        }
-
-        match MinIsrLimits::look_up(client).await {
-            Lookup::Known(limits) => below(&limits),
-            Lookup::NotPermitted(_) | Lookup::Unavailable(_) => {
-                Self { is_uncertain: true, ..suspects }
-            }
-        }
+        Self::new(partitions, |partition| configured.min(partition.replicas.len()))
     }
 
     pub(crate) fn new(partitions: &[Partition], minimum: impl Fn(&Partition) -> usize) -> Self {
@@ -125,7 +66,6 @@ impl BelowMinIsr {
         Self {
             minimum: below.clone().map(&minimum).max().unwrap_or(0),
             partitions: below.map(|partition| partition.index).collect(),
-            is_uncertain: false,
         }
     }
 }

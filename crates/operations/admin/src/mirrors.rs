@@ -258,12 +258,6 @@ fn request<'r>(name: &'r str, action: Action<'r>) -> AlterMirrorRequest<'r> {
 
 async fn send(broker: &Connection, request: AlterMirrorRequest<'_>) -> Result<Outcome> {
     require_support(broker).await?;
-    if request.action >= AlterMirrorRequest::MOVE && !versions::has_moves(broker).await? {
-        let message = "this node is older than Chronik 0.13.0; upgrade the cluster first";
-        let rejection =
-            Rejection { code: ErrorCode::UnsupportedVersion, message: Some(message.to_owned()) };
-        return Err(rejection.about(format!("mirror {}", request.name)));
-    }
 
     let reply = broker.call_up_to(i16::MAX, &request, WAIT).await?;
     let response = reply.decode()?;
@@ -283,13 +277,12 @@ async fn send(broker: &Connection, request: AlterMirrorRequest<'_>) -> Result<Ou
 /// # Errors
 /// [`ErrorCode::UnsupportedVersion`] if the broker has no mirrors.
 pub async fn require_support(broker: &Connection) -> Result<()> {
-    let message = match versions::chronik_levels(broker).await? {
-        Some((_, versions::MIRRORS_LEVEL..)) => return Ok(()),
-        Some(_) => "this node is older than Chronik 0.8.0; upgrade the cluster first",
-        None => {
-            "this is not a Chronik cluster; a mirror runs in the cluster that receives the copy"
-        }
-    };
+    if versions::is_chronik(broker).await? {
+        return Ok(());
+    }
+
+    let message = "this is not a Chronik cluster of this or the previous release; a mirror runs in the cluster that \
+                   receives the copy";
     let rejection =
         Rejection { code: ErrorCode::UnsupportedVersion, message: Some(message.to_owned()) };
     Err(rejection.about(format!("mirrors of {}", broker.address())))

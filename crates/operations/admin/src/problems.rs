@@ -2,7 +2,7 @@
 
 use std::collections::BTreeSet;
 
-use chronik_client::{Client, Connection, Error, Rejection, Topics};
+use chronik_client::{Client, Connection, Error, Rejection};
 use chronik_protocol::messages::{DescribeClusterProblem, DescribeClusterRequest};
 
 use serde::Serialize;
@@ -13,7 +13,6 @@ use crate::{
     rights::Right,
     status::{self, Status, UnhealthyPartition},
     units::plural,
-    versions,
 };
 
 /// The kind of problem whose nodes do not respond.
@@ -175,20 +174,9 @@ pub(crate) async fn of_cluster(client: &Client) -> Result<Option<Vec<Problem>>> 
     let request = DescribeClusterRequest { include_problems: true, ..Default::default() };
     let any = client.any().await?;
     match reported_by(&any, &request).await {
-        Ok(None) if versions::is_chronik(&any).await? => {}
-        Err(Error::Unsupported { .. }) => return Ok(None),
-        outcome => return outcome,
+        Err(Error::Unsupported { .. }) => Ok(None),
+        outcome => outcome,
     }
-
-    // During an upgrade, another node can have the list.
-    for broker in client.metadata(Topics::None).await?.brokers {
-        if let Ok(connection) = client.broker(broker.id).await
-            && let Ok(Some(problems)) = reported_by(&connection, &request).await
-        {
-            return Ok(Some(problems));
-        }
-    }
-    Ok(None)
 }
 
 async fn reported_by(

@@ -12,7 +12,7 @@ use chronik_types::ErrorCode;
 use serde::Serialize;
 use utoipa::ToSchema;
 
-use crate::{Result, lookup::Unchecked, min_isr, settings, sizes};
+use crate::{Result, lookup::Unchecked, settings, sizes};
 
 /// The partitions of one request. Clusters limit the size of a metadata change.
 const PARTITIONS_PER_REQUEST: usize = 1_000;
@@ -98,7 +98,8 @@ pub async fn blocked_by_copies(
     moves: &[Reassignment],
     unchecked: &mut Unchecked,
 ) -> Result<HashSet<PartitionName>> {
-    if !min_isr::counts_adding_replicas(client).await? {
+    // Only in Kafka, replicas that are being added raise the minimum.
+    if crate::versions::is_chronik(&client.any().await?).await? {
         return Ok(HashSet::new());
     }
 

@@ -158,7 +158,7 @@ pub(crate) fn ask<'a>(
         }
 
         let broker = client.any().await?;
-        let has_api = versions::answers_about_rights(&broker).await?;
+        let has_api = versions::is_chronik(&broker).await?;
         for part in rights.chunks(DescribeOwnRightsRequest::ACTIONS_MAX) {
             answers.extend(match has_api {
                 true => ask_authorizer(&broker, part).await?,

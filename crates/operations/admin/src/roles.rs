@@ -8,7 +8,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use chronik_client::{Client, Connection, Rejection, Topics};
 use chronik_protocol::messages::DescribeRolesRequest;
-use chronik_security::acl::{Acl, ROLE_TYPE, ROLES_LEVEL, Roles, check_member, check_role_name};
+use chronik_security::acl::{Acl, ROLE_TYPE, Roles, check_member, check_role_name};
 use chronik_types::ErrorCode;
 use serde::Serialize;
 use utoipa::ToSchema;
@@ -52,8 +52,6 @@ pub struct Identity {
 pub enum Support {
     /// It does.
     Enabled,
-    /// It runs an earlier release of Chronik, or its upgrade is not finished.
-    AfterUpgrade,
     /// It is not Chronik. A plugin can give such entries a meaning.
     Foreign,
 }
@@ -72,11 +70,7 @@ pub struct Memberships {
 impl Support {
     /// Brokers without support close the connection when they receive a request for roles.
     pub(crate) async fn of(broker: &Connection) -> Result<Self> {
-        Ok(match versions::chronik_levels(broker).await? {
-            Some((level, _)) if level >= ROLES_LEVEL => Self::Enabled,
-            Some(_) => Self::AfterUpgrade,
-            None => Self::Foreign,
-        })
+        Ok(if versions::is_chronik(broker).await? { Self::Enabled } else { Self::Foreign })
     }
 
     /// Checks that the cluster has groups and roles.
@@ -123,11 +117,7 @@ impl Memberships {
 /// The error for a cluster without groups and roles.
 #[must_use]
 pub fn unsupported() -> Error {
-    let message = "they need Chronik Stream 0.12.0 or later on all nodes, and then \
-                   `chronik cluster finish-upgrade`";
-    let rejection =
-        Rejection { code: ErrorCode::UnsupportedVersion, message: Some(message.to_owned()) };
-    rejection.about("groups and roles")
+    versions::not_chronik().about("groups and roles")
 }
 
 /// Parses `payments` or `Role:payments`, and returns the name without the type.

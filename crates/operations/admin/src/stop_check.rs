@@ -1,7 +1,7 @@
 //! The check before a planned stop: whether the metadata quorum and all partitions of a node continue without it.
 //!
-//! A node computes the effect on the partitions with the code of the controller. Kafka cannot, and neither can the
-//! previous release, whose upgrade needs this check. For those, `estimate` derives the effect from the metadata.
+//! A node computes the effect on the partitions with the code of the controller. Kafka cannot, so
+//! `estimate` derives the effect from the metadata.
 //!
 //! **Invariant:** what could not be checked is an obstacle.
 
@@ -93,8 +93,6 @@ pub async fn check(client: &Client, node: i32) -> Result<StopCheck> {
     let mut causes = problems::of_cluster(client).await?.unwrap_or_default();
     let has_quorum = causes.iter().all(|problem| problem.kind != NO_QUORUM);
     let missing_voters = causes.iter().find(|problem| problem.kind == "voters_missing").cloned();
-    let slow_disks = causes.iter().filter(|problem| problem.kind == "disk_slow");
-    let slow: BTreeSet<i32> = slow_disks.flat_map(Problem::nodes).collect();
     let rejected_stores = causes.iter().filter(|problem| problem.kind == "certificate_rejected");
     let own_rejections = rejected_stores.filter(|problem| problem.nodes().any(|id| id == node));
     let mut obstacles = Vec::from_iter(own_rejections.map(|problem| {
@@ -119,7 +117,7 @@ pub async fn check(client: &Client, node: i32) -> Result<StopCheck> {
     }
     obstacles.extend(match partitions::check(client, node, &impaired).await? {
         Some(found) => found,
-        None => estimate::check(client, node, is_down, &impaired, &slow).await?,
+        None => estimate::check(client, node, is_down, &impaired).await?,
     });
 
     let awaited: BTreeSet<i32> =

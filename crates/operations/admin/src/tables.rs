@@ -12,7 +12,6 @@ use chronik_protocol::messages::{
     AlterTableRequest, AlterTableResponse, DescribeTablesRequest, DescribedTable,
 };
 use chronik_security::acl::Operation;
-use chronik_types::ErrorCode;
 use serde::Serialize;
 use utoipa::ToSchema;
 
@@ -134,11 +133,8 @@ impl TableStatus {
 /// Other brokers close the connection when they receive a request for tables.
 async fn connection(client: &Client) -> Result<Connection> {
     let connection = client.any().await?;
-    if !matches!(versions::chronik_levels(&connection).await?, Some((_, versions::TABLES_LEVEL..)))
-    {
-        let message =
-            Some("The cluster has no tables; they need Chronik Stream 0.11.0 or later.".to_owned());
-        return Err(Rejection { code: ErrorCode::UnsupportedVersion, message }.about(ABOUT));
+    if !versions::is_chronik(&connection).await? {
+        return Err(versions::not_chronik().about(ABOUT));
     }
     Ok(connection)
 }

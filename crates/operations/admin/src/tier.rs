@@ -387,7 +387,7 @@ impl Status {
         merged.causes.sort_by(|a, b| a.kind.cmp(&b.kind));
 
         for (name, (mode, partitions, reported)) in topics {
-            // The metadata lacks the topics that the user may not describe, and older nodes report no number.
+            // The metadata lacks the topics that the user may not describe.
             let count = count(&name).max(reported);
             merged.topics.push(Topic::new(name, mode, partitions, count));
         }
@@ -724,14 +724,10 @@ async fn alter_at<T>(
 
 /// Other brokers close the connection when they receive one of these requests.
 async fn require_support(broker: &Connection) -> Result<()> {
-    let message = match versions::chronik_levels(broker).await? {
-        Some((_, versions::TIER_LEVEL..)) => return Ok(()),
-        Some(_) => "this node is older than Chronik 0.9.0; upgrade the cluster first",
-        None => "this is not a Chronik cluster",
-    };
-    let rejection =
-        Rejection { code: ErrorCode::UnsupportedVersion, message: Some(message.to_owned()) };
-    Err(rejection.about(format!("{ABOUT} of {}", broker.address())))
+    if versions::is_chronik(broker).await? {
+        return Ok(());
+    }
+    Err(versions::not_chronik().about(format!("{ABOUT} of {}", broker.address())))
 }
 
 #[cfg(test)]

@@ -1,6 +1,6 @@
 //! Undoing a deletion or a trim: the deleted topics in the backup, the protection of topics, and the uploads before a trim.
 //!
-//! Kafka and earlier releases have none of these, so they answer as a cluster without a backup.
+//! Kafka has none of these, so it answers as a cluster without a backup.
 
 pub mod backup;
 pub mod restore;
@@ -125,7 +125,7 @@ pub struct Deletions {
 /// See [`crate::Error`].
 pub async fn deletions(client: &Client, names: Option<&[&str]>) -> Result<Deletions> {
     let broker = client.any().await?;
-    if !versions::has_undo(&broker).await? {
+    if !versions::is_chronik(&broker).await? {
         return Ok(Deletions::default());
     }
 
@@ -168,7 +168,7 @@ async fn call<T>(
     about: &str,
     read: impl FnOnce(&RestoreTopicResponse<'_>) -> T,
 ) -> Result<Option<T>> {
-    if !versions::has_undo(broker).await? {
+    if !versions::is_chronik(broker).await? {
         return Ok(None);
     }
 

@@ -8,24 +8,15 @@ use chronik_client::{Client, Connection, Rejection};
 use chronik_protocol::messages::{
     ApiVersionsRequest, DescribeClusterRequest, FeatureUpdateKey, UpdateFeaturesRequest,
 };
+use chronik_types::ErrorCode;
 use serde::Serialize;
 
 use crate::{Result, status};
 
 /// The only feature that Kafka does not have.
 const CHRONIK_FEATURE: &str = "chronik.metadata.version";
-/// The release that has [`CHRONIK_FEATURE`], but does not report versions.
-const SILENT_VERSION: &str = "0.1.0";
-/// The level of [`CHRONIK_FEATURE`] that has mirrors.
-pub(crate) const MIRRORS_LEVEL: i16 = 7;
-/// The level of [`CHRONIK_FEATURE`] that has tiered storage.
-pub(crate) const TIER_LEVEL: i16 = 8;
-/// The level of the first release with tables.
-pub(crate) const TABLES_LEVEL: i16 = 10;
-/// The level of the first release with DescribeOwnRights and DescribeDecision.
-const RIGHTS_LEVEL: i16 = 12;
-/// The level from which brokers see the addresses of the users of the console.
-pub(crate) const CALLERS_LEVEL: i16 = 12;
+/// The level of the previous release. The tools treat a cluster below it like Kafka.
+const PREVIOUS_LEVEL: i16 = 13;
 /// Kafka's number of the upgrade type.
 const UPGRADE: i8 = 1;
 
@@ -98,8 +89,7 @@ impl Versions {
     }
 }
 
-/// Requests the versions of all nodes from the first broker that can report them. Without such a broker, each broker
-/// reports its own features.
+/// Requests the versions of all nodes from one broker. In Kafka, each broker reports its own features.
 ///
 /// # Errors
 /// See [`chronik_client::Error`].
@@ -116,13 +106,9 @@ pub async fn read(client: &Client) -> Result<Versions> {
         if node.fenced == Some(false)
             && let Ok(broker) = client.broker(node.id).await
         {
-            if let Some(nodes) = reported_by(&broker).await? {
-                return Ok(Versions::new(nodes, &levels));
-            }
             supported = features_of(&broker).await?.1;
         }
-        let version = supported.contains_key(CHRONIK_FEATURE).then(|| SILENT_VERSION.to_owned());
-        nodes.push(NodeVersion { id: node.id, version, supported });
+        nodes.push(NodeVersion { id: node.id, version: None, supported });
     }
     Ok(Versions::new(nodes, &levels))
 }
@@ -172,43 +158,25 @@ async fn reported_by(broker: &Connection) -> Result<Option<Vec<NodeVersion>>> {
     Ok(Some(nodes.collect::<Vec<_>>()).filter(|nodes| !nodes.is_empty()))
 }
 
-/// Whether the broker is a node of Chronik Stream.
+/// Whether the broker has the requests of Chronik Stream. Others close the connection when they receive one.
 pub(crate) async fn is_chronik(broker: &Connection) -> Result<bool> {
-    Ok(features_of(broker).await?.1.contains_key(CHRONIK_FEATURE))
+    let (levels, _) = features_of(broker).await?;
+    Ok(levels.get(CHRONIK_FEATURE) >= Some(&PREVIOUS_LEVEL))
 }
 
-/// The finalized level of Chronik's feature, and the highest that the broker supports; `None` for other brokers.
-pub(crate) async fn chronik_levels(broker: &Connection) -> Result<Option<(i16, i16)>> {
-    let (levels, supported) = features_of(broker).await?;
-    let level = levels.get(CHRONIK_FEATURE).copied().unwrap_or(0);
-    Ok(supported.get(CHRONIK_FEATURE).map(|supported| (level, *supported)))
-}
-
-/// Whether the broker has DescribeOwnRights and DescribeDecision. Others close the connection at these requests.
-pub(crate) async fn answers_about_rights(broker: &Connection) -> Result<bool> {
-    Ok(matches!(chronik_levels(broker).await?, Some((_, RIGHTS_LEVEL..))))
-}
-
-/// Whether the broker knows the moves of applications in a mirror.
-pub(crate) async fn has_moves(broker: &Connection) -> Result<bool> {
-    const MOVES_LEVEL: i16 = 12;
-    Ok(matches!(chronik_levels(broker).await?, Some((_, MOVES_LEVEL..))))
-}
-
-/// Whether the broker restores topics and erases rows. Others close the connection at these requests.
-pub(crate) async fn has_undo(broker: &Connection) -> Result<bool> {
-    const UNDO_LEVEL: i16 = 12;
-    Ok(matches!(chronik_levels(broker).await?, Some((_, UNDO_LEVEL..))))
+/// The answer in place of a request that only Chronik Stream has.
+pub(crate) fn not_chronik() -> Rejection {
+    let message = "this is not a Chronik cluster of this or the previous release";
+    Rejection { code: ErrorCode::UnsupportedVersion, message: Some(message.to_owned()) }
 }
 
 /// Whether the cluster evaluates ranges of addresses in access control entries. Earlier ones store them without effect.
 pub(crate) async fn has_address_ranges(broker: &Connection) -> Result<bool> {
     /// The level of `metadata.version` that Kafka calls 4.4-IV1.
     const KAFKA_LEVEL: i16 = 32;
-    const CHRONIK_LEVEL: i16 = 4;
     let (levels, supported) = features_of(broker).await?;
     Ok(match supported.contains_key(CHRONIK_FEATURE) {
-        true => levels.get(CHRONIK_FEATURE) >= Some(&CHRONIK_LEVEL),
+        true => levels.get(CHRONIK_FEATURE) >= Some(&PREVIOUS_LEVEL),
         false => levels.get("metadata.version") >= Some(&KAFKA_LEVEL),
     })
 }

@@ -235,8 +235,6 @@ impl Planner<'_> {
     }
 
     async fn acls(&mut self, wanted: &[Acl], before: &[Acl], roles: &Roles) -> Result<Vec<Change>> {
-        acls::check_principals(self.client, wanted).await?;
-
         // An address has several spellings.
         let by_meaning = |acls: &[Acl]| -> BTreeMap<Acl, Acl> {
             let host = |acl: &Acl| {

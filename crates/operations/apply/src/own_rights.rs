@@ -134,7 +134,6 @@ impl Planner<'_> {
 
         let existing = acls::read(self.client).await?;
         let mut index = AclIndex::default();
-        index.set_roles_level(true);
         *index.roles_mut() = roles::read(self.client).await?.roles;
         for acl in &existing {
             index.insert(acl);

@@ -65,18 +65,13 @@ pub(crate) fn of_node(
     let sessions = NodeSessions {
         node: node.clone(),
         node_id: config.node_id,
-        listeners: login_listeners.clone(),
+        listeners: login_listeners,
         hashing_threads: config.concurrency.handshakes,
         logins: OnceLock::new(),
     };
     let anonymous = Caller::anonymous(shown.local_address());
-    let clients = ConsoleClients {
-        env: env.clone(),
-        node: node.clone(),
-        shown,
-        login_listeners,
-        decompression: Arc::clone(decompression),
-    };
+    let clients =
+        ConsoleClients { node: node.clone(), shown, decompression: Arc::clone(decompression) };
     let options = Options {
         client: clients.with_caller(anonymous).client,
         login: needs_login.then(|| Vec::from_iter(login_mechanisms)),

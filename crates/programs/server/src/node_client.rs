@@ -1,19 +1,15 @@
 //! Clients inside a node: the console, the HTTP proxy and the setup file. Their connections carry a caller to each broker
 //! (`chronik-broker`), so they need no listener, certificate or password of their own.
 
-mod before_upgrade;
-
 use std::{
     io,
     net::{IpAddr, Ipv4Addr},
-    sync::{Arc, OnceLock},
+    sync::Arc,
     time::Duration,
 };
 
 use chronik_broker::Node;
-use chronik_client::{
-    ClientTls, ConnectFailure, ConnectionOptions, NodeTransport, Options, Route, Security,
-};
+use chronik_client::{ConnectFailure, ConnectionOptions, NodeTransport, Options, Route};
 use chronik_config::{HostPort, Listener};
 use chronik_net::ListenerInfo;
 use chronik_registry_client::{Registry, Request, Transport};
@@ -43,8 +39,6 @@ pub(crate) struct NotRunning;
 pub(crate) struct ClientListener {
     pub settings: Listener,
     pub bound: Arc<ListenerInfo>,
-    /// Read once, because the password of a store takes long to hash.
-    tls_before_upgrade: Arc<OnceLock<Option<ClientTls>>>,
 }
 
 impl NodeHandle {
@@ -67,11 +61,6 @@ impl NodeHandle {
         self.runtime.spawn(work).await.map_err(|_| NotRunning)
     }
 
-    /// Whether all brokers accept callers. Until then, clients need [`ClientListener::with_login`].
-    pub async fn accepts_callers(&self) -> Result<bool, NotRunning> {
-        self.read(Node::accepts_callers).await
-    }
-
     /// A client of the node's registry with the rights of this user. It needs no listener.
     pub fn schema_registry(&self, principal: Principal, address: IpAddr) -> Registry {
         let transport = RegistryTransport { node: self.clone(), principal, address };
@@ -81,18 +70,18 @@ impl NodeHandle {
 
 impl ClientListener {
     pub fn new(settings: &Listener, bound: &Arc<ListenerInfo>) -> Self {
-        Self {
-            settings: settings.clone(),
-            bound: Arc::clone(bound),
-            tls_before_upgrade: Arc::default(),
-        }
+        Self { settings: settings.clone(), bound: Arc::clone(bound) }
     }
 
     /// A client whose requests are those of `caller`.
     pub fn with_caller(&self, node: &NodeHandle, client_id: &str, caller: Caller) -> Options {
         let listener = self.bound.name.clone();
         let transport = CallerTransport { node: node.clone(), listener, caller };
-        self.options(client_id, Route::Node(Arc::new(transport)), Security::default())
+        let route = Route::Node(Arc::new(transport));
+        let connection = ConnectionOptions { route, ..ConnectionOptions::new(client_id, TIMEOUT) };
+
+        let host = self.local_address().to_string();
+        Options { bootstrap: vec![HostPort { host, port: self.bound.address.port() }], connection }
     }
 
     /// The IP address at which this machine reaches the listener.
@@ -101,16 +90,6 @@ impl ClientListener {
             ip if ip.is_unspecified() => IpAddr::V4(Ipv4Addr::LOCALHOST),
             ip => ip,
         }
-    }
-
-    fn options(&self, client_id: &str, route: Route, security: Security) -> Options {
-        let connection =
-            ConnectionOptions { route, security, ..ConnectionOptions::new(client_id, TIMEOUT) };
-        Options { bootstrap: vec![self.bootstrap()], connection }
-    }
-
-    fn bootstrap(&self) -> HostPort {
-        HostPort { host: self.local_address().to_string(), port: self.bound.address.port() }
     }
 }
 

@@ -201,23 +201,10 @@ impl Gate {
 }
 
 impl Cluster for OwnCluster {
-    fn client_options<'c>(
-        &'c self,
-        caller: &'c Caller,
-    ) -> BoxFuture<'c, Result<chronik_client::Options, ApiError>> {
-        Box::pin(async move {
-            let accepts_callers = self.node.accepts_callers().await;
-            if !accepts_callers
-                .map_err(|error| ApiError::new(code::UNAVAILABLE, error.to_string()))?
-            {
-                let text = "Records over HTTP need a finished upgrade: run `chronik cluster finish-upgrade`.";
-                return Err(ApiError::new(code::UNAVAILABLE, text));
-            }
-
-            let mut options = self.listener.with_caller(&self.node, HTTP_CLIENT_ID, caller.clone());
-            options.connection.decompression = Some(Arc::clone(&self.decompression));
-            Ok(options)
-        })
+    fn client_options(&self, caller: &Caller) -> chronik_client::Options {
+        let mut options = self.listener.with_caller(&self.node, HTTP_CLIENT_ID, caller.clone());
+        options.connection.decompression = Some(Arc::clone(&self.decompression));
+        options
     }
 
     fn authorize<'c>(
@@ -229,10 +216,6 @@ impl Cluster for OwnCluster {
             let decision = self.node.read(|node| node.authorize(caller, action)).await;
             decision.map_err(|error| ApiError::new(code::UNAVAILABLE, error.to_string()))
         })
-    }
-
-    fn serves_jobs(&self) -> BoxFuture<'_, bool> {
-        Box::pin(async { self.node.read(Node::serves_jobs).await.unwrap_or(false) })
     }
 
     fn connect_proxy<'c>(

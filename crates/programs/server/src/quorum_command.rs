@@ -125,13 +125,6 @@ fn report(plan: &QuorumRecoveryPlan, node: BrokerId, lost: &[i32], dry_run: bool
         }
     }
 
-    if recovered.finishes_upgrade {
-        lines.push(
-            "The recovery finishes the upgrade: all nodes must run this release afterwards."
-                .to_owned(),
-        );
-    }
-
     lines.push(match dry_run {
         true => "Nothing has changed.".to_owned(),
         false if lost.is_empty() => "Start this node, then the others.".to_owned(),

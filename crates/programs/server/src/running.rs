@@ -165,7 +165,8 @@ impl Running {
             env.clone(),
             options,
             options::features(&env, config, store, admin_port),
-        )?;
+        )
+        .await?;
         starting.reserve_topics(reserved_topics);
         let counters = NetMetrics { metrics: server.metrics(), memory: server.memory() };
         let (stop_serving, stop_requested) = oneshot::channel();

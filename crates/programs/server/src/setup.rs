@@ -1,8 +1,8 @@
 //! `setup.file`: the node applies it before it reports to be ready. It serves clients meanwhile, and so does not block the
 //! start of the other nodes. It does not create the topics of the file automatically.
 //!
-//! **Invariant:** a cluster applies each content once, so a restart or a new node does not bring back a revoked right, and
-//! needs no password that has changed. This includes earlier contents, which nodes still have during a rollout.
+//! **Invariant:** a cluster applies each content once, so a restart or a new node does not bring back a revoked right.
+//! This includes earlier contents, which nodes still have during a rollout.
 
 use std::{net::Ipv4Addr, time::Duration};
 
@@ -13,7 +13,7 @@ use chronik_admin::{
 };
 use chronik_apply::{Services, Setup, StartReport};
 use chronik_broker::MetaProperties;
-use chronik_client::{Client, ConnectionOptions, Security};
+use chronik_client::{Client, ConnectionOptions};
 use chronik_config::{NodeConfig, SetupFile};
 use chronik_env::Env;
 use chronik_registry_client::Registry;
@@ -138,22 +138,16 @@ impl<'c> PendingSetup<'c> {
     }
 
     async fn connect(&self, env: &Env, running: &Running) -> Result<Access, Failure> {
-        let SetupFile { listener, login, principal, .. } = self.file;
+        let SetupFile { listener, principal, .. } = self.file;
         let found = self.config.listeners.iter().zip(running.listeners()).nth(*listener);
         let (settings, bound) = found.ok_or_else(|| Failure::other("the listener is not bound"))?;
         let listener = ClientListener::new(settings, bound);
 
         let node = NodeHandle::new(&running.node);
-        let accepts_callers = node.accepts_callers().await;
-        let options = if accepts_callers.map_err(|error| Failure::other(error.to_string()))? {
-            let address = listener.local_address();
-            let caller =
-                Caller { principal: principal.clone(), address, credential: Credential::Static };
-            listener.with_caller(&node, CLIENT_ID, caller)
-        } else {
-            let security = Security { login: login.clone(), ..Security::default() };
-            listener.with_login(env, &node, CLIENT_ID, security)
-        };
+        let address = listener.local_address();
+        let caller =
+            Caller { principal: principal.clone(), address, credential: Credential::Static };
+        let options = listener.with_caller(&node, CLIENT_ID, caller);
 
         let client = Client::connect(env, options.clone()).await?;
         let registry = node.schema_registry(principal.clone(), Ipv4Addr::LOCALHOST.into());

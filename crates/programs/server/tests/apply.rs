@@ -184,9 +184,11 @@ fn a_secured_node_applies_its_file_before_it_is_ready() {
     expect(&node, &directory, &revoke, 0, "Applied.");
     drop(node);
 
-    // A restart keeps the password that the cluster has, and does not bring back the quota.
+    // A restart keeps the password that the cluster has, and does not bring back the quota. The node starts,
+    // although the first password is no longer among its settings.
     std::fs::write(directory.0.join("ann.txt"), "second").unwrap();
-    let node = Node::start_with(&directory.0.join("data"), &settings);
+    let later = Vec::from_iter(settings.into_iter().filter(|line| !line.starts_with("bootstrap.")));
+    let node = Node::start_with(&directory.0.join("data"), &later);
     let run = |command: &str, code, text: &str| expect(&node, &directory, command, code, text);
     run(&produce("first"), 0, "Produced");
     run(&revoke, 0, "No differences.");
@@ -196,11 +198,11 @@ fn a_secured_node_applies_its_file_before_it_is_ready() {
         "No differences.\nWarning: user admin stays, because this command has logged in with it.\n"
     );
     run(&format!("P=third chronik apply users.yaml {root}"), 0, "~ user ann password\n");
-    let without_super_user = "chronik config --override setup.file=f --override super.users=User:a";
+    let without_super_user = "chronik config --override setup.file=f";
     run(
         &format!("{without_super_user} --override {}", SETTINGS[0]),
         3,
-        "the login of a super user",
+        "applies the file as a super user",
     );
 
     // An entry that denies exists for as long as the one that allows.

@@ -8,7 +8,4 @@ fn settings_without_effect_are_accepted_with_a_warning() {
     let cluster = Cluster::start("compatibility", &settings);
     cluster.wait_for_log(1, "without effect: num.replica.fetchers");
     cluster.expect("config get broker/1 broker.session.timeout.ms", 0, "9000");
-    cluster.run("config set cluster record.validation=header");
-    cluster.wait_for_log(2, "without effect: record.validation");
-    cluster.run("config set cluster log.retention.ms=1000000");
 }

@@ -6,12 +6,10 @@ use serde_json::Value;
 
 use crate::process::SpawnGuarded as _;
 use crate::program::Cluster;
-use crate::upgrade::lower_the_level_to;
+use crate::upgrade::lower_the_level;
 use crate::wait::{wait_for, wait_for_text};
 
 const RECORDS: usize = 1_000;
-/// The level of release 0.14.0.
-const PREVIOUS_LEVEL: i16 = 13;
 /// Six partitions are copied sooner than 50.
 const FEW_PARTITIONS: &str = "offsets.topic.num.partitions=6";
 
@@ -114,7 +112,7 @@ async fn the_end_of_an_upgrade_removes_the_stored_minimum_once_two_replicas_are_
     cluster.add_broker();
     cluster.add_broker();
     cluster.run("topic create orders -p 1");
-    lower_the_level_to(&cluster, PREVIOUS_LEVEL).await;
+    lower_the_level(&cluster).await;
     assert_eq!(setting(&cluster, "topic/orders", "min.insync.replicas"), "1");
     cluster.expect("cluster finish-upgrade --dry-run", 0, "=1 of the cluster is removed.");
 
@@ -131,7 +129,7 @@ async fn the_end_of_an_upgrade_removes_the_stored_minimum_once_two_replicas_are_
 #[tokio::test]
 async fn the_end_of_an_upgrade_keeps_a_minimum_that_a_file_states() {
     let cluster = Cluster::start_with_defaults("stated-upgrade", 1, &["min.insync.replicas=1"]);
-    lower_the_level_to(&cluster, PREVIOUS_LEVEL).await;
+    lower_the_level(&cluster).await;
     cluster.expect(
         "cluster finish-upgrade --yes",
         0,

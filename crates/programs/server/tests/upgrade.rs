@@ -13,11 +13,12 @@ use chronik_protocol::messages::*;
 use chronik_types::{ErrorCode, HostPort};
 use serde_json::{Value, json};
 
-use crate::program::{Cluster, Directory, Node, SETTINGS};
+use crate::program::{Cluster, Directory, Node};
 use crate::support;
 use crate::wait::wait_for_async;
 
 const FEATURE: &str = "chronik.metadata.version";
+const PREVIOUS_LEVEL: i16 = 13;
 
 fn versions(cluster: &Cluster) -> Value {
     serde_json::from_str(&cluster.run("cluster versions --format json")).unwrap()
@@ -25,10 +26,11 @@ fn versions(cluster: &Cluster) -> Value {
 
 /// Gives the cluster the level that it has after an upgrade from the previous release.
 pub(crate) async fn lower_the_level(cluster: &Cluster) {
-    lower_the_level_to(cluster, 1).await;
+    assert_eq!(request_level(cluster, PREVIOUS_LEVEL).await, 0);
 }
 
-pub(crate) async fn lower_the_level_to(cluster: &Cluster, level: i16) {
+/// Returns the error code.
+async fn request_level(cluster: &Cluster, level: i16) -> i16 {
     let bootstrap = vec![HostPort::parse(&format!("127.0.0.1:{}", cluster.ports[0].0)).unwrap()];
     let connection = ConnectionOptions::new("upgrade-test", std::time::Duration::from_secs(30));
     let client = Client::connect(&Env::real(), Options { bootstrap, connection }).await.unwrap();
@@ -39,12 +41,15 @@ pub(crate) async fn lower_the_level_to(cluster: &Cluster, level: i16) {
         ..Default::default()
     };
     let request = UpdateFeaturesRequest { feature_updates: vec![update], ..Default::default() };
-    assert_eq!(client.call(&request).await.unwrap().decode().unwrap().error_code, 0);
+    client.call(&request).await.unwrap().decode().unwrap().error_code
 }
 
 #[tokio::test]
 async fn the_commands_show_and_finish_an_upgrade() {
     let mut cluster = Cluster::start("upgrade", &[]);
+    for level in [0, PREVIOUS_LEVEL - 1] {
+        assert_eq!(request_level(&cluster, level).await, ErrorCode::InvalidUpdateVersion.code());
+    }
     assert_eq!(versions(&cluster)["finished"], true);
     lower_the_level(&cluster).await;
     cluster.expect("doctor", 0, "the upgrade is not finished");
@@ -54,7 +59,7 @@ async fn the_commands_show_and_finish_an_upgrade() {
     let nodes = shown["nodes"].as_array().unwrap();
     let running: Vec<_> = nodes.iter().map(|node| node["version"].as_str()).collect();
     assert_eq!(running, [Some(env!("CARGO_PKG_VERSION")), Some(env!("CARGO_PKG_VERSION")), None]);
-    assert_eq!(shown["features"][0], json!({ "name": FEATURE, "level": 1, "supported": 14 }));
+    assert_eq!(shown["features"][0], json!({ "name": FEATURE, "level": 13, "supported": 14 }));
 
     assert!(cluster.run("cluster finish-upgrade --dry-run").starts_with("Would raise"));
     assert!(cluster.try_run("cluster finish-upgrade").is_err(), "it needs a confirmation");
@@ -62,27 +67,6 @@ async fn the_commands_show_and_finish_an_upgrade() {
     // The registration of the stopped node shows that it supports the level.
     cluster.run("cluster finish-upgrade --yes");
     cluster.expect("cluster versions", 0, "All features have their highest level.");
-}
-
-#[tokio::test]
-async fn groups_and_roles_wait_for_the_end_of_an_upgrade() {
-    let cluster = Cluster::start_single("upgrade-roles", &SETTINGS);
-    lower_the_level(&cluster).await;
-    cluster.expect("doctor", 0, "the upgrade is not finished");
-
-    let denial = "acl grant Group:devs read topic:t --deny";
-    for command in [denial, "role create shop", "role list"] {
-        let error = cluster.try_run(command).unwrap_err();
-        assert!(error.contains("chronik cluster finish-upgrade"), "{command}: {error}");
-    }
-
-    cluster.run("acl grant User:Group:devs read topic:t --deny");
-    let dry_run = cluster.command("cluster finish-upgrade --dry-run").output().unwrap();
-    let warnings = String::from_utf8_lossy(&dry_run.stderr);
-    assert!(warnings.contains(&format!("After the upgrade, run `chronik {denial}`")), "{warnings}");
-
-    cluster.run("cluster finish-upgrade --yes");
-    cluster.expect(denial, 0, "Added: deny Group:devs read topic:t");
 }
 
 /// Sets the features of consumer, share and streams groups, and waits until the node has them.

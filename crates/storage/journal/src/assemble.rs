@@ -12,7 +12,7 @@ use crate::frame::{FRAME_BYTES, padded};
 use crate::group::{Group, GroupBuilder};
 use crate::shared::{Submission, SubmissionContent};
 use crate::writer_error::WriterError;
-use crate::{DurableRecord, JournalFormat, JournalRecord, JournalWriter, WriteClass};
+use crate::{DurableRecord, JournalRecord, JournalWriter, WriteClass};
 
 /// Limit of the flush records repeated in one group, so that they do not delay submissions.
 const REPEAT_BYTES_MAX: usize = 256 << 10;
@@ -39,9 +39,6 @@ impl JournalWriter {
                 }
                 Err(error) => return Err(error),
             }
-        }
-        if self.has_outdated_file() && !self.queue.is_empty() {
-            self.replace_outdated_file()?;
         }
         if let Some(group) = self.build_group(false) {
             return Ok(Some(group));
@@ -73,31 +70,12 @@ impl JournalWriter {
         let vote_bytes = self.vote.as_ref().map_or(0, |vote| vote.len() + entry::VOTE_BYTES);
         let bytes = u32::try_from(group_bytes + vote_bytes).unwrap_or(u32::MAX);
         let next_log = self.shared.table.lock().next_log();
-        let format = *self.shared.format.lock();
         self.shared.stats.lock().writing_since = Some(self.shared.clock.monotonic());
-        let started = self.files.start_next(format, padded(bytes), next_log.0);
+        let started = self.files.start_next(padded(bytes), next_log.0);
         self.publish_oldest_write();
         started?;
         self.publish_live_files();
         Ok(())
-    }
-
-    /// Whether the format has risen, so that a new file would permit more groups in flight. A new cluster learns its
-    /// format only from its first records, and a quiet one would keep that file for days.
-    fn has_outdated_file(&self) -> bool {
-        let permitted = self.shared.format.lock().groups_in_flight_max();
-        self.files.current.as_ref().is_some_and(|current| {
-            current.format.groups_in_flight_max() < permitted && !current.is_kept
-        })
-    }
-
-    fn replace_outdated_file(&mut self) -> Result<(), WriterError> {
-        let replaced = self.files.add_file_like_first().and_then(|()| self.start_file(FRAME_BYTES));
-        if let (Err(WriterError::DiskFull), Some(current)) = (&replaced, &mut self.files.current) {
-            current.is_kept = true;
-            return Ok(());
-        }
-        replaced
     }
 
     fn is_space_needed(&self) -> bool {
@@ -120,9 +98,8 @@ impl JournalWriter {
 
     /// A builder for the next group; the first group of a file starts with the vote.
     fn group_builder(&self) -> Option<GroupBuilder> {
-        let CurrentFile { format, sequence, salt, position, .. } = self.files.current.as_ref()?;
+        let CurrentFile { sequence, salt, position, .. } = self.files.current.as_ref()?;
         let mut builder = GroupBuilder::new(*sequence, *salt, *position, self.files.next_group);
-        builder.permits_compression = *format >= JournalFormat::V4;
         if !crate::mutations::hide_groups_in_flight() {
             builder.in_flight = u32::try_from(self.in_flight.len()).unwrap_or(u32::MAX);
         }

@@ -96,7 +96,10 @@ pub struct AcceptedDamage {
 
 impl AcceptedDamage {
     /// Reads the file `skip`; a missing file is an empty list.
-    pub(crate) fn load(disk: &dyn Disk, dir: &Path) -> io::Result<Self> {
+    ///
+    /// # Errors
+    /// When the file cannot be read.
+    pub fn load(disk: &dyn Disk, dir: &Path) -> io::Result<Self> {
         let path = dir.join(SKIP);
         let mut accepted = Self::default();
         if !disk.exists(&path) {

@@ -115,6 +115,20 @@ pub fn check_format(disk: &dyn Disk, dir: &Path) -> Result<(), JournalOpenError>
     })
 }
 
+/// Whether `dir` has a journal, and none of its files has the current format. Changes nothing.
+///
+/// # Errors
+///
+/// When a read fails.
+pub fn has_only_earlier_files(disk: &dyn Disk, dir: &Path) -> Result<bool, JournalOpenError> {
+    let slots = if disk.exists(dir) { read_slots(disk, dir)? } else { Vec::new() };
+    let versions = slots.iter().filter_map(|file| match file.block {
+        HeaderBlock::Valid(header) => Some(header.version),
+        _ => None,
+    });
+    Ok(versions.max().is_some_and(|newest| newest < VERSION))
+}
+
 pub fn newer_format(found: u32) -> NewerFormat {
     NewerFormat { format: "the journal", found, supported: VERSION }
 }

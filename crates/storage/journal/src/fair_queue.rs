@@ -25,10 +25,6 @@ pub struct FairQueue {
 }
 
 impl FairQueue {
-    pub fn is_empty(&self) -> bool {
-        !self.has_urgent() && self.bulk.is_empty()
-    }
-
     /// Whether there are submissions that wait for no budget.
     pub fn has_urgent(&self) -> bool {
         !self.metadata.is_empty() || !self.arrivals.is_empty() || !self.overflow.is_empty()

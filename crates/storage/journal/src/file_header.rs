@@ -10,7 +10,7 @@ use crate::field_reader::FieldReader;
 
 /// Bytes of the header block; the first group follows it.
 pub const HEADER_BYTES: u32 = 4096;
-/// The newest format version.
+/// The format version of new files. Those of earlier versions are only read.
 pub const VERSION: u32 = JournalFormat::V5 as u32;
 /// The limit of groups that are written and not yet durable.
 pub const GROUPS_IN_FLIGHT_MAX: usize = 4;

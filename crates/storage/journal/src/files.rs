@@ -22,7 +22,7 @@ use parking_lot::Mutex;
 use crate::JournalOptions;
 use crate::direct_io::{DirectIo, FileHandle};
 use crate::end_mark::EndMark;
-use crate::file_header::{FileHeader, HEADER_BYTES, JournalFormat};
+use crate::file_header::{FileHeader, GROUPS_IN_FLIGHT_MAX, HEADER_BYTES, VERSION};
 use crate::file_preparer::{FilePreparer, FreeFile, NextWrite, create_file};
 use crate::group::Group;
 use crate::writer_error::WriterError;
@@ -47,14 +47,11 @@ pub struct LiveFile {
 pub struct CurrentFile {
     /// The handles that no group has. Their number limits the groups in flight.
     pub handles: Vec<FileHandle>,
-    pub format: JournalFormat,
     pub sequence: u64,
     pub salt: u64,
     /// The position of the next group.
     pub position: u32,
     pub bytes: u32,
-    /// Whether it is used to its end although its format is outdated, because the disk had no space for another file.
-    pub is_kept: bool,
 }
 
 /// The files that recovery found, from which the writer continues.
@@ -207,23 +204,6 @@ impl JournalFiles {
         }
     }
 
-    /// Provides a successor of the same size for a small first file that ends early. The prepared file is larger: the
-    /// start of a new node would wait for it, and would then prepare a full one.
-    pub fn add_file_like_first(&mut self) -> Result<(), WriterError> {
-        let bytes = self.options.first_file_bytes;
-        let is_first = self.current.as_ref().is_some_and(|current| current.bytes == bytes);
-        if !is_first || bytes == self.options.file_bytes {
-            return Ok(());
-        }
-
-        let path = self.new_file().path;
-        let disk = self.disk.as_ref();
-        let file = create_file(disk, &mut self.direct_io, &path, bytes, |_| NextWrite::Large)?;
-        self.next_slot += 1;
-        self.free.insert(0, file);
-        Ok(())
-    }
-
     /// A file of at least `bytes_min`: recycled, prepared in advance, or created now.
     fn acquire_file(&mut self, bytes_min: u32) -> Result<FreeFile, WriterError> {
         if let Some(index) = self.free.iter().position(|file| file.bytes >= bytes_min) {
@@ -259,12 +239,7 @@ impl JournalFiles {
 
     /// Closes the current file and starts the next one, with space for a group of `bytes_min`.
     /// Changes nothing if the disk is full. No group must be in flight.
-    pub fn start_next(
-        &mut self,
-        format: JournalFormat,
-        bytes_min: u32,
-        next_log: u64,
-    ) -> Result<(), WriterError> {
+    pub fn start_next(&mut self, bytes_min: u32, next_log: u64) -> Result<(), WriterError> {
         // A file in a bare mount point would be missing at the next start.
         if let Some(last) = self.live.back().filter(|last| !self.disk.exists(&last.path)) {
             let error = io::Error::other("it has disappeared; was the disk unmounted?");
@@ -273,7 +248,7 @@ impl JournalFiles {
         let FreeFile { path, bytes } = self.acquire_file(bytes_min.saturating_add(HEADER_BYTES))?;
         let sequence = self.next_sequence;
         let header = FileHeader {
-            version: format as u32,
+            version: VERSION,
             cluster_id: self.options.cluster_id,
             directory_id: self.options.directory_id,
             node_id: self.options.node_id,
@@ -285,7 +260,7 @@ impl JournalFiles {
             next_log,
             file_bytes: bytes,
         };
-        let handles = match self.write_header(&path, &header, format.groups_in_flight_max()) {
+        let handles = match self.write_header(&path, &header, GROUPS_IN_FLIGHT_MAX) {
             Ok(handles) => handles,
             Err(error) => {
                 let error = WriterError::write(&path, 0, error);
@@ -315,8 +290,7 @@ impl JournalFiles {
             bytes,
         });
         let (salt, position) = (header.salt, HEADER_BYTES);
-        self.current =
-            Some(CurrentFile { handles, format, sequence, salt, position, bytes, is_kept: false });
+        self.current = Some(CurrentFile { handles, sequence, salt, position, bytes });
         // The header that is now durable excludes the retired files from recovery.
         self.recovered.lock().clone_from(&self.live);
         for LiveFile { sequence, path, bytes, .. } in self.retired.drain(..) {

@@ -45,8 +45,6 @@ pub struct GroupBuilder {
     /// See [`FrameHeader::in_flight`].
     pub in_flight: u32,
     pub load: GroupLoad,
-    /// Whether the format of the file has compressed batches.
-    pub permits_compression: bool,
     /// The bytes that compression has saved.
     saved_bytes: usize,
 }
@@ -93,7 +91,6 @@ impl GroupBuilder {
             repeated: 0,
             in_flight: 0,
             load: GroupLoad::default(),
-            permits_compression: false,
             saved_bytes: 0,
         }
     }
@@ -173,7 +170,7 @@ impl GroupBuilder {
     /// Returns whether the record now has the compressed payload.
     fn replace_batch(&mut self, record: &mut JournalRecord, compressed: Option<Bytes>) -> bool {
         let JournalRecord::Append { batch, crc, .. } = record else { return false };
-        let Some(payload) = compressed.filter(|_| self.permits_compression) else { return false };
+        let Some(payload) = compressed else { return false };
         self.saved_bytes += batch.len() - payload.len();
         *batch = payload;
         *crc = None;

@@ -13,8 +13,8 @@ use crate::frame::BLOCK_BYTES;
 use crate::free_space::{DiskResource, FullDisk};
 use crate::shared::{JournalShared, RunState, SubmissionContent};
 use crate::{
-    BulkBudget, JournalCompression, JournalFormat, JournalRecord, JournalStats, LogId, Reservation,
-    ReserveError, WriteClass,
+    BulkBudget, JournalCompression, JournalRecord, JournalStats, LogId, Reservation, ReserveError,
+    WriteClass,
 };
 
 /// Handle of a running journal. Clones share the journal.
@@ -84,19 +84,6 @@ impl Journal {
         self.shared.data_dirs.lock().retain(|other| other != dir);
     }
 
-    /// The format of the next file.
-    #[must_use]
-    pub fn format(&self) -> JournalFormat {
-        *self.shared.format.lock()
-    }
-
-    /// Writes at least this format from the next file on. If it permits more groups in flight, that file begins with
-    /// the next group.
-    pub fn raise_format(&self, format: JournalFormat) {
-        let mut current = self.shared.format.lock();
-        *current = format.max(*current);
-    }
-
     /// Reserves space for a flush record, a drop, or a record that must precede them. A full journal
     /// accepts these records, because they free its files.
     ///
@@ -158,7 +145,7 @@ impl Journal {
     fn compress(&self, records: &[JournalRecord]) -> Vec<Option<Bytes>> {
         let is_wanted =
             self.is_saturated() || self.shared.options.compression == JournalCompression::Always;
-        if !is_wanted || self.format() < JournalFormat::V4 {
+        if !is_wanted {
             return Vec::new();
         }
         records.iter().map(|record| self.shared.compressor.compress(record)).collect()

@@ -16,9 +16,9 @@ use std::sync::Arc;
 use bytes::Bytes;
 use chronik_env::{Clock, CrashKind, DiskCallKind, DiskFault, Env, ManualClock, Rng, SimDisk};
 use chronik_journal::{
-    DurableGroup, DurableRecord, DurableSink, FlushRecord, JournalError, JournalFormat,
-    JournalOpenError, JournalOptions, JournalRecord, JournalWriter, LogId, Lsn, RecoveredJournal,
-    RecoveredLog, ReserveError, StepOutcome, WriteClass, open,
+    DurableGroup, DurableRecord, DurableSink, FlushRecord, JournalError, JournalOpenError,
+    JournalOptions, JournalRecord, JournalWriter, LogId, Lsn, RecoveredJournal, RecoveredLog,
+    ReserveError, StepOutcome, WriteClass, open,
 };
 use chronik_types::{
     BrokerId, DirectoryId, LeaderEpoch, LogVersion, Offset, Purged, Timestamp, TopicId,
@@ -251,9 +251,6 @@ impl ModelTest {
         options.free_bytes_floor = 0;
         options.recycle = rng.chance(0.9);
         options.direct = rng.fork("direct").chance(0.7);
-        if rng.fork("format").chance(0.8) {
-            options.format = JournalFormat::V5;
-        }
         if rng.fork("compression").chance(0.5) {
             options.compression = chronik_journal::JournalCompression::Always;
         }

@@ -101,7 +101,7 @@ pub struct OpenedJournal {
 /// See [`JournalOpenError`].
 pub fn open(
     env: &Env,
-    mut options: JournalOptions,
+    options: JournalOptions,
 ) -> Result<(RecoveredJournal, OpenedJournal), JournalOpenError> {
     options.check().map_err(JournalOpenError::Options)?;
     let disk = env.disk.as_ref();
@@ -112,8 +112,6 @@ pub fn open(
     let mut accepted =
         options.trial.clone().map_or_else(|| AcceptedDamage::load(disk, &dir), Ok).map_err(io)?;
     let mut scan = recovery::scan(disk, &options, &accepted)?;
-    // Earlier releases then refuse the journal by its version. Otherwise they would misread it.
-    options.format = options.format.max(scan.format);
     let files = if is_trial {
         RecoveredFiles::default()
     } else {

@@ -5,7 +5,7 @@ use std::path::PathBuf;
 use chronik_types::{BrokerId, DirectoryId, Uuid};
 
 use crate::frame::BLOCK_BYTES;
-use crate::{AcceptedDamage, JournalCompression, JournalFormat};
+use crate::{AcceptedDamage, JournalCompression};
 
 /// Settings of a journal.
 #[derive(Clone, Debug)]
@@ -42,10 +42,7 @@ pub struct JournalOptions {
     pub recycle: bool,
     /// Whether writes bypass the page cache, if the filesystem supports it.
     pub direct: bool,
-    /// The format of new files, unless a live file has a newer one. See also
-    /// [`Journal::raise_format`](crate::Journal::raise_format).
-    pub format: JournalFormat,
-    /// When batches are compressed, if the format permits it.
+    /// When batches are compressed.
     pub compression: JournalCompression,
     /// A value of [`Journal::last_durable_group`](crate::Journal::last_durable_group) that was stored outside `dir`, or 0.
     /// A journal that ends before this group is damaged. An earlier copy of `dir` cannot show that by itself.
@@ -86,7 +83,6 @@ impl JournalOptions {
             data_dirs: Vec::new(),
             recycle: true,
             direct: true,
-            format: JournalFormat::V1,
             compression: if cfg!(chronik_sim) {
                 JournalCompression::Always
             } else {

@@ -32,8 +32,6 @@ pub struct LocatedEntry {
 pub struct ReadGroup {
     pub header: FrameHeader,
     pub entries: Vec<LocatedEntry>,
-    /// [`Layout::Short`] only if the entries are not valid in the long layout.
-    pub layout: Layout,
     /// The bytes of the group, with padding.
     pub bytes: Bytes,
 }
@@ -135,7 +133,7 @@ impl FileReader {
         else {
             return Ok(None);
         };
-        let (mut entries, layout) = self.decode_directory(&header, directory).ok_or_else(|| {
+        let mut entries = self.decode_directory(&header, directory).ok_or_else(|| {
             let text = format!(
                 "the group at position {position} was written by a newer version of Chronik; \
                  start that version again, see docs/upgrading.md"
@@ -143,19 +141,19 @@ impl FileReader {
             io::Error::new(io::ErrorKind::Unsupported, text)
         })?;
         let is_whole = attach_payloads(&header, &bytes, &mut entries);
-        Ok(is_whole.then_some(ReadGroup { header, entries, layout, bytes }))
+        Ok(is_whole.then_some(ReadGroup { header, entries, bytes }))
     }
 
     fn decode_directory(
         &self,
         header: &FrameHeader,
         directory: &[u8],
-    ) -> Option<(Vec<LocatedEntry>, Layout)> {
+    ) -> Option<Vec<LocatedEntry>> {
         let layouts: &[Layout] = match self.header.format() {
             JournalFormat::V1 => &[Layout::Long, Layout::Short],
             _ => &[Layout::Long],
         };
-        layouts.iter().find_map(|layout| Some((read_entries(header, directory, *layout)?, *layout)))
+        layouts.iter().find_map(|layout| read_entries(header, directory, *layout))
     }
 
     fn read_frame_header(&mut self, position: u32) -> io::Result<Option<FrameHeader>> {

@@ -86,7 +86,7 @@ pub enum JournalRecord {
         /// The first offset of the epoch.
         start: Offset,
     },
-    /// Raises the high watermark. Submitted only from [`JournalFormat::V5`](crate::JournalFormat::V5) on.
+    /// Raises the high watermark.
     HighWatermark {
         /// All records below this offset are committed.
         offset: Offset,

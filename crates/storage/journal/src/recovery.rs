@@ -12,8 +12,7 @@ use chronik_env::{Disk, OpenMode};
 use crate::damage::{AcceptedDamage, Damage};
 use crate::directory::{self, FileWithHeader, JournalDirectory};
 use crate::end_mark::{self, EndMark, ExpectedEnd};
-use crate::entry::Layout;
-use crate::file_header::{HEADER_BYTES, JournalFormat};
+use crate::file_header::HEADER_BYTES;
 use crate::files::{LiveFile, RecoveredFiles};
 use crate::reader::{FileReader, ReadGroup};
 use crate::replay::JournalReplay;
@@ -49,8 +48,6 @@ pub struct JournalScan {
     pub directory: JournalDirectory,
     pub replay: JournalReplay,
     pub bytes_read: u64,
-    /// The oldest format in which the journal can continue, so that no release misreads its live files.
-    pub format: JournalFormat,
     /// Groups that were accepted as damage, but are valid and were replayed.
     pub restored: Vec<Damage>,
     /// Whether accepted damage was skipped.
@@ -129,7 +126,6 @@ fn scan_files(
     let mut scan = JournalScan {
         replay: JournalReplay::new(files.last().map_or(1, |newest| newest.header.next_log)),
         bytes_read: 0,
-        format: files.iter().map(|file| file.header.format()).max().unwrap_or(JournalFormat::V1),
         restored: Vec::new(),
         skipped: directory.skipped,
         damaged_groups: Vec::new(),
@@ -303,9 +299,6 @@ impl JournalScan {
     ) -> Result<(), JournalOpenError> {
         let FoundGroup { position, group, follows_damage } = found;
         self.last_group_number = group.header.group;
-        if group.layout == Layout::Short {
-            self.format = self.format.max(JournalFormat::V2);
-        }
         let rewrites_all = !crate::mutations::rewrite_only_last_group();
         self.last_groups.retain(|last| rewrites_all && !group.header.follows_durable(last.number));
         let (number, bytes) = (group.header.group, group.bytes.clone());

@@ -16,9 +16,7 @@ use crate::compression::Compressor;
 use crate::erasure::SharedErasure;
 use crate::files::{JournalFiles, LiveFile};
 use crate::log_table::LogTable;
-use crate::{
-    BulkBudget, JournalFormat, JournalOptions, JournalRecord, JournalStats, LogId, WriteClass,
-};
+use crate::{BulkBudget, JournalOptions, JournalRecord, JournalStats, LogId, WriteClass};
 
 /// Records, or a vote, submitted as one unit.
 pub struct Submission {
@@ -107,8 +105,6 @@ pub struct JournalShared {
     pub data_dirs: Mutex<Vec<PathBuf>>,
     pub table: Mutex<LogTable>,
     pub stats: Mutex<JournalStats>,
-    /// The format of the next file.
-    pub format: Mutex<JournalFormat>,
     /// Set by the writer while its groups wait for the disk.
     pub is_saturated: AtomicBool,
     pub compressor: Compressor,
@@ -152,7 +148,6 @@ impl JournalShared {
         let stats = JournalStats { direct: options.direct, ..JournalStats::default() };
         Self {
             data_dirs: Mutex::new(options.data_dirs.clone()),
-            format: Mutex::new(options.format),
             is_saturated: AtomicBool::new(false),
             compressor: Compressor::default(),
             bulk: BulkBudget::new(Arc::clone(&clock)),

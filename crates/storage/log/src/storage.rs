@@ -175,20 +175,11 @@ impl Storage {
         options.journal.directory_id = id;
         // This journal is on the disk of its segments, and `volume_generations` reveals an earlier copy of both.
         options.journal.durable_group = 0;
-        options.journal.format = chronik_journal::JournalFormat::V3;
         options
-    }
-
-    /// Lets the journals of all volumes, also of later ones, write a newer format from their next file on.
-    pub fn raise_journal_format(&self, format: chronik_journal::JournalFormat) {
-        for volume in &self.routes.read().volumes {
-            volume.shared.journal.raise_format(format);
-        }
     }
 
     pub(crate) fn add(&self, volume: Volume) {
         let volumes = &mut self.routes.write().volumes;
-        volume.shared.journal.raise_format(self.primary.shared.journal.format());
         volumes.push(volume);
         let all: usize = volumes.iter().map(|volume| volume.dirs().len()).sum();
         for volume in volumes {

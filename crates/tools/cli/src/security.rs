@@ -104,7 +104,6 @@ pub(crate) fn resolve(
             tls,
             login: Some(login),
             tokens: Some(Arc::new(Tokens::new(source))),
-            salted_password: None,
         });
     }
     Ok(Security {

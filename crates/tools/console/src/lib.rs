@@ -61,10 +61,10 @@ pub use chronik_admin::{
 };
 pub use connect::ConnectClusters;
 pub use failure::ApiError;
-pub use own_node::{Access, ListenerLogin, NodeResponse, OwnNode};
+pub use own_node::{Access, NodeResponse, OwnNode};
 pub use provider::IdentityProvider;
 pub use search::run_filter_process;
-pub use session::store::{AcceptedToken, PutOutcome, Scope, SessionStore, StoredSession};
+pub use session::store::{PutOutcome, Scope, SessionStore, StoredSession};
 pub use traffic::NodeTraffic;
 
 /// Settings of a console.

@@ -10,11 +10,7 @@ use chronik_admin::{
     rights::Right,
 };
 use chronik_registry::{Request, Response};
-use chronik_security::{
-    Caller, Principal,
-    acl::Operation,
-    sasl::{ClientCredentials, SaltedPassword},
-};
+use chronik_security::{Caller, Principal, acl::Operation};
 
 use crate::{
     api::metadata::MetadataEntry,
@@ -36,21 +32,10 @@ pub struct Access {
     pub client: chronik_client::Options,
 }
 
-/// The login of a user at a listener, for brokers that do not accept callers before an upgrade is finished.
-#[derive(Clone, Debug)]
-pub struct ListenerLogin {
-    /// The mechanism, the name and the password or token.
-    pub credentials: ClientCredentials,
-    /// The value that replaces the password of SCRAM.
-    pub salted_password: Option<SaltedPassword>,
-    /// The listener that has accepted the token.
-    pub listener: Option<String>,
-}
-
 /// The node that serves the console.
 pub trait OwnNode: Send + Sync {
-    /// The way to the brokers for a caller. `login` is `None` for an anonymous one.
-    fn access(&self, caller: Caller, login: Option<ListenerLogin>) -> NodeResponse<'_, Access>;
+    /// The way to the brokers for a caller.
+    fn access(&self, caller: Caller) -> Access;
     /// The measured requests of all nodes.
     fn latency(&self) -> NodeResponse<'_, Latency>;
     /// The clients of all nodes that respond.

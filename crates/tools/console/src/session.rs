@@ -34,7 +34,7 @@ use utoipa_axum::{router::OpenApiRouter, routes};
 
 use self::{
     cookie::{Cookie, NAME_PREFIX},
-    proof::{Proof, ProvenUser, failed_login},
+    proof::{Proof, failed_login},
     state::{LIFETIME, SessionKey, SessionState},
     store::{PutOutcome, Scope, SessionStore},
     views::Views,
@@ -43,7 +43,7 @@ use crate::{
     Options,
     api::Done,
     failure::{ApiError, Result},
-    own_node::{Access, ListenerLogin},
+    own_node::Access,
     provider::{Provider, REQUESTS_MAX, is_signed_token},
     view::View,
 };
@@ -165,7 +165,7 @@ impl Sessions {
         address: IpAddr,
     ) -> Result<Option<Arc<View>>> {
         if self.options.login.is_none() {
-            let access = self.access(Caller::anonymous(address), None).await?;
+            let access = self.access(Caller::anonymous(address));
             return Ok(Some(self.views.of(None, access, &self.options)));
         }
         let cookie = self.cookie_of(headers).await?;
@@ -203,18 +203,15 @@ impl Sessions {
 
     async fn view_of(&self, session: &SessionState, address: IpAddr) -> Result<Arc<View>> {
         let proof = &session.content.proof;
-        let proven = proof.check(&session.user, address, self.mechanisms(), self.store()?).await;
-        let ProvenUser { caller, login } = proven?;
-
-        let access = self.access(caller, Some(login)).await?;
-        Ok(self.views.of(Some(session), access, &self.options))
+        let caller = proof.check(&session.user, address, self.mechanisms(), self.store()?).await?;
+        Ok(self.views.of(Some(session), self.access(caller), &self.options))
     }
 
-    async fn access(&self, caller: Caller, login: Option<ListenerLogin>) -> Result<Access> {
+    fn access(&self, caller: Caller) -> Access {
         match &self.options.own_node {
-            Some(node) => node.access(caller, login).await,
+            Some(node) => node.access(caller),
             // Another cluster sees only the client of this process.
-            None => Ok(Access { caller, client: self.options.client.clone() }),
+            None => Access { caller, client: self.options.client.clone() },
         }
     }
 

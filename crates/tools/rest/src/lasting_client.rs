@@ -12,8 +12,7 @@ pub(crate) struct LastingClient {
 
 impl LastingClient {
     pub async fn connect(proxy: &Proxy, caller: &Caller) -> Result<Self> {
-        let client =
-            Client::connect(&proxy.env, proxy.cluster.client_options(caller).await?).await?;
+        let client = Client::connect(&proxy.env, proxy.cluster.client_options(caller)).await?;
         Ok(Self { client, credential: caller.credential })
     }
 
@@ -25,7 +24,7 @@ impl LastingClient {
             _ => false,
         };
         if lasts_longer {
-            self.client.replace_options(proxy.cluster.client_options(caller).await?.connection);
+            self.client.replace_options(proxy.cluster.client_options(caller).connection);
             self.credential = caller.credential;
         }
         Ok(())

@@ -67,7 +67,7 @@ use self::{
     sessions::Sessions,
 };
 
-/// The time between two searches for idle instances and queues.
+/// The time between two searches for idle instances.
 const EXPIRY_INTERVAL: Duration = Duration::from_secs(1);
 /// The characters that a name in a path escapes.
 const PATH_SEGMENT: &AsciiSet =
@@ -76,13 +76,7 @@ const PATH_SEGMENT: &AsciiSet =
 /// The node whose brokers the proxy uses.
 pub trait Cluster: Send + Sync {
     /// The options of a client whose requests are those of the caller.
-    ///
-    /// # Errors
-    /// The brokers do not accept callers now.
-    fn client_options<'c>(
-        &'c self,
-        caller: &'c Caller,
-    ) -> BoxFuture<'c, Result<chronik_client::Options, ApiError>>;
+    fn client_options(&self, caller: &Caller) -> chronik_client::Options;
 
     /// Whether the caller has a right. A denial goes to the audit log.
     ///
@@ -93,9 +87,6 @@ pub trait Cluster: Send + Sync {
         caller: &'c Caller,
         action: Action<'c>,
     ) -> BoxFuture<'c, Result<bool, ApiError>>;
-
-    /// Whether all brokers have the APIs of [`chronik_client::jobs`]. Until an upgrade is finished, they may not.
-    fn serves_jobs(&self) -> BoxFuture<'_, bool>;
 
     /// A stream to [`Proxy::run`] on another node; `None` if no proxy runs there.
     ///
@@ -242,7 +233,7 @@ impl Proxy {
             .with_state(Arc::clone(self))
     }
 
-    /// Serves the streams of other nodes, and ends idle instances and queues. After [`Self::begin_stop`], it returns when all
+    /// Serves the streams of other nodes, and ends idle instances. After [`Self::begin_stop`], it returns when all
     /// of them have left their groups, and unsent jobs are back at their leaders.
     pub async fn run(self: Arc<Self>, mut other_nodes: mpsc::Receiver<(Caller, DuplexStream)>) {
         let routes = self.routes();
@@ -257,7 +248,7 @@ impl Proxy {
                     tasks.spawn(async move { drop(serving.await) });
                 }
                 _ = expiries.tick() => {
-                    for leaving in self.instances.expire(self.now()).into_iter().chain(self.queues.before_upgrade.expire(self.now())) {
+                    for leaving in self.instances.expire(self.now()) {
                         tasks.spawn(leaving);
                     }
                 }
@@ -275,9 +266,7 @@ impl Proxy {
         // From now on, other nodes take this one for a node without instances.
         drop(other_nodes);
         self.queues.no_unsent_jobs().await;
-        for leaving in
-            self.instances.close_all().into_iter().chain(self.queues.before_upgrade.close_all())
-        {
+        for leaving in self.instances.close_all() {
             tasks.spawn(leaving);
         }
         while tasks.join_next().await.is_some() {}

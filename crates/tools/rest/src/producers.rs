@@ -174,8 +174,6 @@ impl Producers {
             is_usable &= acknowledgement.result.is_ok();
             if let Ok(Appended { throttle, .. }) = acknowledgement.result {
                 proxy.slow_writes.mark_working(&self.user, &acknowledgement.partition);
-                // Until an upgrade is finished, its connection stays silent for that time.
-                is_usable &= throttle < SLOW_AFTER;
                 if !throttle.is_zero() {
                     proxy.throttles.extend(proxy, &self.user, throttle).await;
                 }

@@ -11,7 +11,6 @@
 //! - A node keeps nothing that a lock needs. So its stop, or the end of a connection or a token, costs no job.
 //! - A receipt is valid for one delivery, and only for its user.
 
-mod before_upgrade;
 mod connections;
 mod depth;
 mod jobs;
@@ -27,7 +26,7 @@ use tokio::sync::watch;
 use utoipa_axum::{router::OpenApiRouter, routes};
 
 pub(crate) use self::connections::QueueConnections;
-use self::{before_upgrade::ShareSessions, opening::OpenQueues};
+use self::opening::OpenQueues;
 use crate::Proxy;
 
 /// What the queues of all callers share.
@@ -36,7 +35,6 @@ pub(crate) struct Queues {
     open: OpenQueues,
     /// Each [`jobs::Unsent`] has a receiver.
     unsent: watch::Sender<()>,
-    pub before_upgrade: ShareSessions,
 }
 
 impl Queues {

@@ -90,8 +90,7 @@ impl Sessions {
             return Ok(session);
         }
 
-        let client =
-            Client::connect(&proxy.env, proxy.cluster.client_options(caller).await?).await?;
+        let client = Client::connect(&proxy.env, proxy.cluster.client_options(caller)).await?;
         let producers = Arc::new(Producers::new(client.clone(), caller.principal.clone()));
         let session = Session {
             client,

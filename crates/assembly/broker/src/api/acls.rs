@@ -90,12 +90,11 @@ pub(crate) async fn create(
         let results = vec![disabled; request.creations.len()];
         return CreateAclsResponse { results, ..Default::default() };
     }
-    let image = ctx.broker.image();
     let checked = |creation| {
         let message =
             "The entry has an unknown or empty element, or one that is valid in filters only.";
         let acl = acl(creation).ok_or_else(|| ApiError::new(ErrorCode::InvalidRequest, message))?;
-        CreateAcls::check(&image, &acl)?;
+        CreateAcls::check(&acl)?;
 
         // The controller accepts `Group:*` from a restore or a mirror: such an entry matches no client, but
         // without it, `allow.everyone.if.no.acl.found` could open its resource.

@@ -2,7 +2,7 @@
 
 use std::borrow::Cow;
 
-use chronik_controller::{AlterRole, ApiError, Request, Response, RoleAction, check_roles_level};
+use chronik_controller::{AlterRole, ApiError, Request, Response, RoleAction};
 use chronik_core::controller::code_of;
 use chronik_metadata::MetadataImage;
 use chronik_protocol::messages::{
@@ -41,7 +41,7 @@ pub(crate) async fn describe(
     let providers = ctx.broker.token_keys.values();
     DescribeRolesResponse {
         error_message: None,
-        is_enabled: image.acls().has_roles_level(),
+        is_enabled: true,
         groups_claims: providers
             .filter_map(|provider| provider.groups_claim())
             .map(owned)
@@ -81,8 +81,6 @@ async fn change(ctx: &RequestContext, request: AlterRoleRequest<'_>) -> Result<(
     if !ctx.is_restricted() {
         return Err(ApiError::new(ErrorCode::SecurityDisabled, NO_AUTHORIZER));
     }
-    // The active controller can be of an earlier release, which could not name the cause.
-    check_roles_level(&ctx.broker.image(), "A role")?;
 
     let action = match request.action {
         AlterRoleRequest::CREATE => RoleAction::Create,

@@ -132,11 +132,11 @@ impl HttpLogins {
         self.conclude(result, action, address, received).await
     }
 
-    /// Verifies the token of a session, which is no new login. Also returns the listener that accepts it.
+    /// Verifies the token of a session, which is no new login.
     ///
     /// # Errors
     /// As [`Self::log_in`].
-    pub async fn verify_token(&self, token: &str) -> Result<(HttpLogin, &str), LoginError> {
+    pub async fn verify_token(&self, token: &str) -> Result<HttpLogin, LoginError> {
         match HttpCredentials::token(token)? {
             HttpCredentials::Token(message) => self.check_token(&message).await,
             HttpCredentials::Password(_) => Err(LoginError::Malformed),
@@ -173,7 +173,7 @@ impl HttpLogins {
     ) -> Result<HttpLogin, LoginError> {
         match credentials? {
             HttpCredentials::Password(password) => self.check_password(password, address).await,
-            HttpCredentials::Token(token) => Ok(self.check_token(&token).await?.0),
+            HttpCredentials::Token(token) => self.check_token(&token).await,
         }
     }
 
@@ -202,7 +202,7 @@ impl HttpLogins {
         result
     }
 
-    async fn check_token(&self, token: &Secret) -> Result<(HttpLogin, &str), LoginError> {
+    async fn check_token(&self, token: &Secret) -> Result<HttpLogin, LoginError> {
         // The current keys of all providers come first, so that a valid token causes no request to another provider.
         if let Ok(accepted) = self.verify_with_current_keys(token) {
             return Ok(accepted);
@@ -213,11 +213,11 @@ impl HttpLogins {
         self.verify_with_current_keys(token)
     }
 
-    fn verify_with_current_keys(&self, token: &Secret) -> Result<(HttpLogin, &str), LoginError> {
+    fn verify_with_current_keys(&self, token: &Secret) -> Result<HttpLogin, LoginError> {
         let mut errors = Vec::new();
         for provider in &self.providers {
             match provider.verifier(&provider.current()).log_in(token) {
-                Ok(login) => return Ok((login, provider.listener())),
+                Ok(login) => return Ok(login),
                 // A token whose groups are refused must not pass at a listener that ignores groups.
                 Err(error @ LoginError::Token(InvalidToken::Groups { .. })) => return Err(error),
                 Err(error) => errors.push(error),

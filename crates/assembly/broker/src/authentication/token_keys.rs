@@ -62,10 +62,6 @@ impl ProviderKeys {
         }
     }
 
-    pub fn listener(&self) -> &str {
-        &self.listener
-    }
-
     pub fn current(&self) -> KnownKeys {
         self.known.read().clone()
     }

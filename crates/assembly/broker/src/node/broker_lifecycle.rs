@@ -24,8 +24,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use chronik_controller::{
-    ApiError, BrokerHeartbeat, BrokerHeartbeatReply, CORDON_LEVEL, FileSettings, MAINTENANCE_LEVEL,
-    OPERATIONS_LEVEL, RECORD_VERSION, RECOVERY_LEVEL, RELEASE_15_LEVEL, RegisterBroker, Request,
+    ApiError, BrokerHeartbeat, BrokerHeartbeatReply, FileSettings, RegisterBroker, Request,
     Response, supported_features,
 };
 use chronik_core::controller::{ControllerError, ControllerHandle};
@@ -129,8 +128,6 @@ impl Lifecycle {
         self.caught_up(&mut progress).await?;
         prepared.await?;
         loop {
-            let level = self.metadata.image().feature(RECORD_VERSION);
-            let has_crashed = has_crashed && level >= Some(RECOVERY_LEVEL);
             match self.heartbeat(|plain| BrokerHeartbeat { has_crashed, ..plain }).await {
                 Ok((reply, _)) if !reply.is_fenced => {
                     // Without heartbeats, the broker can be fenced again before its image shows it as unfenced.
@@ -263,16 +260,13 @@ impl Lifecycle {
         let epoch = (*self.controller.broker_epoch().borrow()).ok_or(HeartbeatError::Stale)?;
         let is_full = self.storage.is_full()
             || (mutations::fill_node_with_one_volume() && !self.storage.full_disks().is_empty());
+        // A controller of the previous release rejects a request with the settings of a file.
+        let knows_files = self.metadata.image().has_current_level();
         let request = Request::BrokerHeartbeat(edit(BrokerHeartbeat {
-            // A controller of an earlier release rejects a request with this field.
-            disk_full: is_full
-                && self.metadata.image().feature(RECORD_VERSION) >= Some(OPERATIONS_LEVEL),
-            cordoned: self.storage.is_all_cordoned()
-                && self.metadata.image().feature(RECORD_VERSION) >= Some(CORDON_LEVEL),
-            ignores_case: self.storage.ignores_case()
-                && self.metadata.image().feature(RECORD_VERSION) >= Some(MAINTENANCE_LEVEL),
-            file: (self.metadata.image().feature(RECORD_VERSION) >= Some(RELEASE_15_LEVEL))
-                .then(|| FileSettings::of(&self.options.controller())),
+            disk_full: is_full,
+            cordoned: self.storage.is_all_cordoned(),
+            ignores_case: self.storage.ignores_case(),
+            file: knows_files.then(|| FileSettings::of(&self.options.controller())),
             ..BrokerHeartbeat::new(self.options.node_id, epoch)
         }));
         // After this time, the session of the broker has expired.

@@ -3,8 +3,7 @@
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
-use chronik_controller::CORDON_LEVEL;
-use chronik_metadata::{ConfigResource, MetadataImage, RECORD_VERSION};
+use chronik_metadata::{ConfigResource, MetadataImage};
 use chronik_types::{BrokerId, ErrorCode};
 
 use crate::Broker;
@@ -55,10 +54,6 @@ pub(crate) async fn prepare_change(broker: &Arc<Broker>, old: &MetadataImage, ne
 /// After a change of the settings, waits until the controller knows whether this broker takes new replicas. It learns that
 /// from the next heartbeat, and would meanwhile place the client's next topic here.
 pub(crate) async fn await_controller(broker: &Broker) {
-    if broker.image().feature(RECORD_VERSION) < Some(CORDON_LEVEL) {
-        return;
-    }
-
     let mut committed = broker.committed.clone();
     let is_known = committed.wait_for(|committed| {
         let own = committed.image.broker(broker.options.node_id);

@@ -1,8 +1,8 @@
 //! Feature file: the highest level that each feature has had, in `features` in the primary directory.
 //!
 //! The levels determine which formats a node writes. The metadata log has them too, but a node must know them
-//! before it opens its storage: to refuse the data of a newer version unchanged, and to select the journal format
-//! and the protocol versions.
+//! before it opens its storage: to refuse the data of a newer or a much older version unchanged, and to select the
+//! protocol versions.
 //!
 //! **Invariant:** a level in the file never decreases, because data that was written at that level remains.
 
@@ -11,13 +11,10 @@ use std::io;
 use std::path::{Path, PathBuf};
 
 use chronik_controller::{
-    FEATURES, JOURNAL_2_LEVEL, JOURNAL_4_LEVEL, RECORD_VERSION, RECOVERY_LEVEL, RELEASE_14_LEVEL,
-    RELEASE_15_LEVEL, protocol_version,
+    CURRENT_LEVEL, FEATURES, PREVIOUS_LEVEL, RECORD_VERSION, protocol_version,
 };
 use chronik_core::node::versioned_text;
 use chronik_env::Env;
-use chronik_journal::JournalFormat;
-use chronik_log::Storage;
 use chronik_metadata::MetadataImage;
 use chronik_peer::Peers;
 use chronik_raft::CommittedImage;
@@ -61,36 +58,20 @@ impl FeatureFile {
         self.levels.get(name).copied().unwrap_or(0)
     }
 
-    /// Whether the cluster has ended the way back to journal version 1 and protocol version 1.
-    pub fn has_left_version_1(&self) -> bool {
-        self.level(RECORD_VERSION) >= JOURNAL_2_LEVEL
-    }
-
-    /// The newest journal format that every release which supports these levels reads.
-    pub fn journal_format(&self) -> JournalFormat {
-        match self.level(RECORD_VERSION) {
-            RELEASE_14_LEVEL.. => JournalFormat::V5,
-            JOURNAL_4_LEVEL.. => JournalFormat::V4,
-            RECOVERY_LEVEL.. => JournalFormat::V3,
-            JOURNAL_2_LEVEL.. => JournalFormat::V2,
-            _ => JournalFormat::V1,
-        }
-    }
-
-    /// Whether the cluster has ended the way back to one journal for all data directories.
-    pub fn has_volumes(&self) -> bool {
-        self.level(RECORD_VERSION) >= RECOVERY_LEVEL
+    /// Whether the cluster is known to need no migration.
+    pub fn has_previous_level(&self) -> bool {
+        self.level(RECORD_VERSION) >= PREVIOUS_LEVEL
     }
 
     /// Whether the controllers know the note of an orderly stop.
     pub fn has_stop_notes(&self) -> bool {
-        self.level(RECORD_VERSION) >= RELEASE_15_LEVEL
+        self.level(RECORD_VERSION) >= CURRENT_LEVEL
     }
 
     /// Refuses nodes that are too old for these levels. Nodes that are only controllers do not register, so the
     /// controller cannot refuse them.
     pub fn refuse_older_nodes(&self, peers: &Peers) {
-        peers.require_version(protocol_version(|feature| self.level(feature)));
+        peers.require_version(protocol_version(self.level(RECORD_VERSION)));
     }
 
     /// Updates the file whenever the cluster raises a level.
@@ -98,7 +79,6 @@ impl FeatureFile {
         mut self,
         env: Env,
         peers: Peers,
-        storage: Storage,
         mut committed: watch::Receiver<CommittedImage>,
     ) {
         loop {
@@ -116,7 +96,6 @@ impl FeatureFile {
                 // The next start writes it again.
                 tracing::warn!(file = %self.path.display(), %error, "failed to write the feature levels");
             }
-            storage.raise_journal_format(self.journal_format());
         }
     }
 

@@ -5,7 +5,7 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use chronik_core::control::Content;
+use chronik_core::control::Protobuf;
 use chronik_core::control::kind::{
     CLIENTS, DESCRIBE_CLIENTS, DESCRIBE_LATENCY, DESCRIBE_QUEUES, DESCRIBE_TRAFFIC, LATENCY,
     QUEUES, TRAFFIC,
@@ -72,9 +72,9 @@ impl Node {
 }
 
 /// The responses of the other brokers, and the brokers that are fenced or do not respond.
-async fn request_others<T: Content>(
+async fn request_others<T: Protobuf>(
     broker: &Broker,
-    request: (u16, &(impl Content + Sync)),
+    request: (u16, &(impl Protobuf + Sync)),
     response: u16,
 ) -> (Vec<T>, Vec<i32>) {
     let image = broker.image();

@@ -8,7 +8,8 @@
 //!
 //! A node that is the only voter starts without contact to other nodes.
 //!
-//! **Invariant:** a node changes no file before it has checked that no newer version wrote its data.
+//! **Invariant:** a node changes no file before it has checked that it can run on its data: that no newer version
+//! wrote it, and that the migration of much older data is permitted.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::{Path, PathBuf};
@@ -47,7 +48,7 @@ use crate::node::incarnations::Incarnations;
 use crate::node::journal_position::noted_durable_group;
 use crate::node::reserved_topics;
 use crate::node::volumes::Volumes;
-use crate::node::{Node, background, cordon, journal_starts, refused_clone, reserve};
+use crate::node::{Node, background, cordon, journal_starts, migration, refused_clone, reserve};
 use crate::request::connection_dispatcher::ConnectionDispatcher;
 
 /// The reason why a node failed to start.
@@ -59,6 +60,9 @@ pub enum StartError {
     /// A newer version wrote the data, or its format could not be read.
     #[error("cannot use the data directory: {0}")]
     Format(std::io::Error),
+    /// The data needs a migration that the operator has not permitted.
+    #[error(transparent)]
+    Migration(#[from] chronik_controller::MigrationRefusal),
     /// A running voter has a release with which this node cannot be in one cluster.
     #[error("cannot join node {node}: {reason}")]
     IncompatibleVoter {
@@ -135,7 +139,7 @@ impl Starting {
     ///
     /// # Errors
     /// See [`StartError`].
-    pub fn prepare(
+    pub async fn prepare(
         env: Env,
         mut options: Options,
         feature_options: FeatureOptions,
@@ -146,6 +150,9 @@ impl Starting {
         options.log_dirs.clone_from(&data_directories.paths);
         options.journal_dir.clone_from(&data_directories.journal_dir);
         let features = check_formats(&env, &options).map_err(StartError::Format)?;
+        if !features.has_previous_level() {
+            migration::check(&env, &options, &data_directories).await?;
+        }
         refused_clone::check(&*env.disk, primary_dir(&options))?;
         reserve::release(&*env.disk, &options);
         data_directories.create(&env)?;
@@ -236,7 +243,7 @@ impl Starting {
             }
 
             // After the upgrade, a voter that is too old must not keep the others from starting.
-            if !self.features.has_left_version_1() {
+            if !self.features.has_previous_level() {
                 let others =
                     voters.iter().filter(|voter| voter.id != self.options.node_id).collect();
                 let checked = releases::check_voters(&self.env, &self.peers, others).await;
@@ -251,7 +258,7 @@ impl Starting {
                 .map_err(StartError::CachedTopics)?;
             let has_stop_notes = self.features.has_stop_notes();
             let shared = self.data_directories.shared();
-            let mut storage_options = storage_options(&options, shared, &identity, &self.features);
+            let mut storage_options = storage_options(&options, shared, &identity);
             storage_options.journal.durable_group =
                 noted_durable_group(&*env.disk, primary_dir(&options))?;
             let (primary, completions, mut report) = Volume::open(env.clone(), storage_options)?;
@@ -277,11 +284,11 @@ impl Starting {
             }
             let completions = tokio::spawn(chronik_env::wake_through_io(completions.run()));
             let (stop, stopped) = watch::channel(false);
-            let directories = (&self.data_directories, self.features.has_volumes());
+
             let volumes = Volumes::open(
                 env.clone(),
                 storage.clone(),
-                directories,
+                &self.data_directories,
                 stopped.clone(),
                 &mut report,
                 &mut self.incarnations,
@@ -317,12 +324,8 @@ impl Starting {
             if !self.data_directories.given_up.is_empty() {
                 write_list()?;
             }
-            let follow_features = self.features.follow(
-                env.clone(),
-                self.peers.clone(),
-                storage.clone(),
-                metadata.committed(),
-            );
+            let follow_features =
+                self.features.follow(env.clone(), self.peers.clone(), metadata.committed());
             tokio::spawn(tasks::until(stopped.clone(), follow_features));
             let mut registry = prometheus_client::registry::Registry::default();
             let metrics = CoreMetrics::register(&mut registry);
@@ -330,6 +333,7 @@ impl Starting {
                 env.clone(),
                 metadata.clone(),
                 self.peers.clone(),
+                storage.primary().clone(),
                 identity.cluster_id,
                 &options,
                 metrics.cluster.clone(),
@@ -515,9 +519,6 @@ async fn prepare_volumes(broker: &Broker, volumes: &mut Volumes) -> Result<(), S
     let registered = committed.wait_for(|now| broker.is_registered(&now.image)).await;
     let image = registered.map_err(|_| RegistrationError::Stopped)?.image.clone();
     volumes.assume_missing(&image, broker.options.node_id)?;
-    if broker.has_recovery_level() {
-        volumes.separate_empty().await?;
-    }
     cordon::apply(broker, &image);
     OfflineReplicas::find(&broker.core).report(&broker.core).await;
     Ok(())
@@ -557,7 +558,7 @@ pub(super) fn journal_dir(options: &Options) -> PathBuf {
     options.journal_dir.clone().unwrap_or_else(|| primary_dir(options).join(JOURNAL_DIR))
 }
 
-fn snapshot_dir(options: &Options) -> PathBuf {
+pub(super) fn snapshot_dir(options: &Options) -> PathBuf {
     primary_dir(options).join(SNAPSHOT_DIR)
 }
 
@@ -576,7 +577,6 @@ fn storage_options(
     options: &Options,
     log_dirs: Vec<PathBuf>,
     identity: &Identity,
-    features: &FeatureFile,
 ) -> chronik_log::Options {
     let dir = journal_dir(options);
     let directory = identity.directories.first().copied().unwrap_or_default();
@@ -591,7 +591,6 @@ fn storage_options(
     journal.recovery_buffer_bytes = options.unflushed_bytes_max;
     journal.recycle = options.journal_recycle;
     journal.direct = options.journal_direct_io;
-    journal.format = features.journal_format();
     journal.free_bytes_floor = options.free_bytes_floor;
     journal.data_dirs.clone_from(&log_dirs);
     let mut storage = chronik_log::Options::new(log_dirs, journal);

@@ -2,7 +2,7 @@
 //!
 //! ```text
 //! open those that exist ► separate further directories ► remove outdated logs ► record the start
-//!          ► (registration) ► assume the replicas of missing ones ► separate empty directories
+//!          ► (registration) ► assume the replicas of missing ones
 //! ```
 //!
 //! **Invariants**
@@ -55,7 +55,7 @@ impl Volumes {
     pub async fn open(
         env: Env,
         storage: Storage,
-        (directories, has_level): (&DataDirectories, bool),
+        directories: &DataDirectories,
         stopped: watch::Receiver<bool>,
         report: &mut RecoveryReport,
         incarnations: &mut Incarnations,
@@ -77,7 +77,7 @@ impl Volumes {
             stopped,
         };
 
-        let missing = this.open_others(directories, has_level, report).await?;
+        let missing = this.open_others(directories, report).await?;
         if this.has_earlier_copy {
             // No operator has chosen this loss. After `record_start`, no later start could detect it.
             incarnations.forget_earlier(&this.env).map_err(StartError::Incarnations)?;
@@ -95,12 +95,11 @@ impl Volumes {
         Ok(this)
     }
 
-    /// Opens all volumes except the primary one, and returns those without which the node starts. With `has_level`,
-    /// directories that share the primary journal get their own first.
+    /// Opens all volumes except the primary one, and returns those without which the node starts. Directories
+    /// that share the primary journal get their own first.
     async fn open_others(
         &mut self,
         directories: &DataDirectories,
-        has_level: bool,
         report: &mut RecoveryReport,
     ) -> Result<Vec<MissingVolume>, StartError> {
         let shared = self.storage.primary().dirs();
@@ -109,7 +108,7 @@ impl Volumes {
         // A separation must know the logs that an earlier one has taken.
         others.sort_by_key(|(dir, _)| shared.contains(dir));
         for (dir, id) in others {
-            if shared.contains(&dir) && !(has_level && self.separate(&dir, id).await?) {
+            if shared.contains(&dir) && !self.separate(&dir, id).await? {
                 continue;
             }
 
@@ -162,22 +161,6 @@ impl Volumes {
             self.list.0.entry(missing.id).or_default().offline = Some(absent.clone());
         }
         self.write_list()
-    }
-
-    /// Gives each directory without logs a journal. A new node learns the level only after its start.
-    pub async fn separate_empty(&mut self) -> Result<(), StartError> {
-        let shared = self.storage.primary().dirs();
-        for (dir, id) in self.others.clone() {
-            if shared.contains(&dir)
-                && !self.storage.shares_logs_in(&dir)
-                && self.separate(&dir, id).await?
-            {
-                self.list.0.entry(id).or_default();
-                self.write_list()?;
-                self.open_one(&dir, id, &mut RecoveryReport::default())?;
-            }
-        }
-        Ok(())
     }
 
     /// The directories of the journals that are open.

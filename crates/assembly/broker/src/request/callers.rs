@@ -17,7 +17,6 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use bytes::Bytes;
-use chronik_controller::{CALLERS_LEVEL, RECORD_VERSION};
 use chronik_core::control::{self, kind};
 use chronik_metadata::ScramUser;
 use chronik_net::{CallerConnection, CallerLogin, CallerRefusal};
@@ -84,12 +83,6 @@ pub(crate) struct RemoteCaller {
 }
 
 impl Node {
-    /// Whether all brokers accept the callers of this node. Until an upgrade is finished, they may not.
-    #[must_use]
-    pub fn accepts_callers(&self) -> bool {
-        self.broker.committed.borrow().image.feature(RECORD_VERSION) >= Some(CALLERS_LEVEL)
-    }
-
     /// Opens a connection with Kafka's protocol for a caller: to the broker `to`, or else to this node. Responses have
     /// the addresses of `listener`.
     pub fn connect_caller(
@@ -297,8 +290,6 @@ impl RemoteCaller {
 chronik_core::messages! {
     struct RemoteCaller { 1 = listener, 2 = address, 3 = user, 4 = groups, 5 = scram_mechanism, 6 = expiry_ms }
 }
-
-chronik_core::later_versions!(RemoteCaller);
 
 #[cfg(test)]
 mod tests {

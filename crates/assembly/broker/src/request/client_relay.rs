@@ -21,8 +21,6 @@ use crate::request::router;
 use crate::{Broker, mutations};
 
 const TIMEOUT: Duration = Duration::from_secs(2);
-/// The protocol version from which a relayed request has groups.
-const GROUPS_VERSION: u32 = 12;
 
 /// The connection of a relayed request, which is the payload.
 #[derive(Clone, Debug)]
@@ -39,11 +37,9 @@ pub(crate) struct ClientRequest {
 impl ClientRequest {
     /// The message that relays a frame of this connection, in a protocol version.
     pub fn message(connection: &Connection, frame: Bytes, version: u32) -> Message {
-        // An earlier release would reject the field. While it is in the cluster, no entry of a group applies. The
-        // level in the image of this node cannot decide that, because the image is outdated.
-        let groups = match version >= GROUPS_VERSION && !mutations::relay_without_groups() {
-            true => connection.rights.lock().principal().groups().clone(),
-            false => Groups::default(),
+        let groups = match mutations::relay_without_groups() {
+            true => Groups::default(),
+            false => connection.rights.lock().principal().groups().clone(),
         };
         let request = Self {
             listener: connection.listener.name.clone(),
@@ -131,5 +127,3 @@ pub(crate) async fn handle(broker: &Arc<Broker>, message: &Message) -> Option<Me
 chronik_core::messages! {
     struct ClientRequest { 1 = listener, 2 = address, 3 = user, 4 = groups }
 }
-
-chronik_core::later_versions!(ClientRequest);

@@ -133,12 +133,11 @@ impl RequestContext {
     }
 
     /// The HTTP proxy delays the next write of the user itself. On a silent connection, the rest of the current write
-    /// would time out, and then be stored behind later ones. The proxy of an earlier release does not delay.
+    /// would time out, and then be stored behind later ones.
     fn is_throttled_by_proxy(&self) -> bool {
         self.api_key == ApiKey::Produce
             && self.connection.is_of_caller()
             && self.client_id.as_deref() == Some(HTTP_CLIENT_ID)
-            && self.broker.has_release_14_level()
     }
 
     fn limit(&self, quota: Quota) -> Option<(f64, BucketKey)> {

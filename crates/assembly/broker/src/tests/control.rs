@@ -31,7 +31,7 @@ struct Sample {
     decode: fn(&Message) -> Result<String, DecodeError>,
 }
 
-fn sample<T: Content + Debug>(kind: u16, variant: &str, content: &T, version: u32) -> Sample {
+fn sample<T: Protobuf + Debug>(kind: u16, variant: &str, content: &T, version: u32) -> Sample {
     let (kind_name, _) = kind::ALL.iter().find(|(_, number)| *number == kind).unwrap();
     Sample {
         name: format!("{kind_name} {variant}").trim_end().to_owned(),
@@ -94,105 +94,91 @@ fn all(g: impl Fn() -> Samples, version: u32) -> Vec<Sample> {
         sample(kind::DESCRIBE_TRAFFIC, "", &(), version),
         sample(kind::TRAFFIC, "", &samples::traffic(&mut g()), version),
     ];
-    if version >= 3 {
-        let topic_id = chronik_types::TopicId(chronik_types::Uuid([7; 16]));
-        let from = Offset(5);
-        let end = Offset(9);
-        let read = ReadIntact { topic_id, partition: 3, from, end, max_bytes: 1 << 20 };
-        let state = ReplicaState {
-            purged_end: from,
-            generation: 2,
-            has_uncommitted: true,
-            is_suspect: true,
-        };
-        let request = Request::TransferLeadership(chronik_controller::TransferLeadership {
-            broker_id: BrokerId(1),
-            broker_epoch: BrokerEpoch(300),
-            topic_id,
-            partition: 3,
-            leader_epoch: chronik_types::LeaderEpoch(4),
-            to: BrokerId(2),
-        });
-        let request = ForwardedRequest { timeout_ms: 1500, acls: None, request };
-        let response = completed(Response::TransferLeadership(Ok(())));
-        all.extend([
-            sample(kind::READ_INTACT, "", &read, version),
-            sample(kind::INTACT, "", &Ok::<_, ErrorCode>(state), version),
-            sample(kind::FORWARD, "TransferLeadership", &request, version),
-            sample(kind::FORWARDED, "TransferLeadership", &response, version),
-        ]);
-    }
-    if version >= 5 {
-        all.extend([
-            sample(kind::SHARE_STATE, "", &samples::state_requests(&mut g()), version),
-            sample(kind::SHARE_STATE_RESULTS, "", &samples::state_outcomes(&mut g()), version),
-        ]);
-        let target = (chronik_types::TopicId(chronik_types::Uuid([7; 16])), 3_i32);
-        all.push(sample(kind::APPEND_DEAD_LETTERS, "", &target, version));
-        let report = chronik_features::queues::states::QueueReport {
-            topic: "jobs".to_owned(),
-            partition: 1,
-            waiting: Some(2),
-            in_flight: 3,
-            retried: 4,
-            dead: 5,
-            is_window_full: true,
-            dead_letter_error: Some("no leader".to_owned()),
-        };
-        all.push(sample(kind::DESCRIBE_QUEUES, "", &"workers".to_owned(), version));
-        all.push(sample(kind::QUEUES, "", &vec![report], version));
-    }
-    if version >= 6 {
-        all.extend(schema_samples(version));
-    }
-    if version >= 8 {
-        all.extend(mirror_samples(version));
-    }
-    if version >= 9 {
-        all.extend(tier::samples(version));
-    }
-    if version >= 11 {
-        all.extend(recovery_samples(version));
-        all.extend(tables::samples(version));
-    }
-    if version >= 12 {
-        let cordoned = BrokerHeartbeat { cordoned: true, ..heartbeat() };
-        let request = ForwardedRequest {
-            timeout_ms: 1500,
-            acls: None,
-            request: Request::BrokerHeartbeat(cordoned),
-        };
-        all.push(sample(kind::FORWARD, "cordoned", &request, version));
-        all.extend(role_samples(version));
-        all.extend(console_session_samples(version));
-    }
-    if version >= 13 {
-        all.extend(tier::undo_samples(version));
-        let request =
-            Request::BrokerHeartbeat(BrokerHeartbeat { ignores_case: true, ..heartbeat() });
-        let request = ForwardedRequest { timeout_ms: 1500, acls: None, request };
-        all.push(sample(kind::FORWARD, "ignores case", &request, version));
+    let topic_id = chronik_types::TopicId(chronik_types::Uuid([7; 16]));
+    let from = Offset(5);
+    let end = Offset(9);
+    let read = ReadIntact { topic_id, partition: 3, from, end, max_bytes: 1 << 20 };
+    let state =
+        ReplicaState { purged_end: from, generation: 2, has_uncommitted: true, is_suspect: true };
+    let request = Request::TransferLeadership(chronik_controller::TransferLeadership {
+        broker_id: BrokerId(1),
+        broker_epoch: BrokerEpoch(300),
+        topic_id,
+        partition: 3,
+        leader_epoch: chronik_types::LeaderEpoch(4),
+        to: BrokerId(2),
+    });
+    let request = ForwardedRequest { timeout_ms: 1500, acls: None, request };
+    let response = completed(Response::TransferLeadership(Ok(())));
+    all.extend([
+        sample(kind::READ_INTACT, "", &read, version),
+        sample(kind::INTACT, "", &Ok::<_, ErrorCode>(state), version),
+        sample(kind::FORWARD, "TransferLeadership", &request, version),
+        sample(kind::FORWARDED, "TransferLeadership", &response, version),
+    ]);
 
-        let slow = BrokerHeartbeat { sync_micros: Some(300_000), disk_slow: true, ..heartbeat() };
-        let request = ForwardedRequest { request: Request::BrokerHeartbeat(slow), ..request };
-        all.push(sample(kind::FORWARD, "slow disk", &request, version));
-        all.extend(caller_samples(version));
-    }
-    if version >= 14 {
-        all.extend(incomplete_leader_samples(version));
-        all.extend(jobs::samples(version));
+    all.extend([
+        sample(kind::SHARE_STATE, "", &samples::state_requests(&mut g()), version),
+        sample(kind::SHARE_STATE_RESULTS, "", &samples::state_outcomes(&mut g()), version),
+    ]);
+    let target = (chronik_types::TopicId(chronik_types::Uuid([7; 16])), 3_i32);
+    all.push(sample(kind::APPEND_DEAD_LETTERS, "", &target, version));
+    let report = chronik_features::queues::states::QueueReport {
+        topic: "jobs".to_owned(),
+        partition: 1,
+        waiting: Some(2),
+        in_flight: 3,
+        retried: 4,
+        dead: 5,
+        is_window_full: true,
+        dead_letter_error: Some("no leader".to_owned()),
+    };
+    all.push(sample(kind::DESCRIBE_QUEUES, "", &"workers".to_owned(), version));
+    all.push(sample(kind::QUEUES, "", &vec![report], version));
 
-        let topic_id = chronik_types::TopicId(chronik_types::Uuid([7; 16]));
-        let abandoned = vec![chronik_types::TopicPartition { topic_id, partition: 3 }];
-        all.push(sample(kind::ABANDONED_UPLOADS, "", &abandoned, version));
-        all.push(sample(kind::ABANDONED_UPLOADS_NOTED, "", &(), version));
+    all.extend(schema_samples(version));
 
-        let mut latency = samples::latency(&mut g());
-        latency.disks.iter_mut().for_each(|disk| disk.needs_journal_volume = true);
-        all.push(sample(kind::LATENCY, "saturated disk", &latency, version));
-        latency.store_replication_nodes = vec![3];
-        all.push(sample(kind::LATENCY, "store replication", &latency, version));
-    }
+    all.extend(mirror_samples(version));
+
+    all.extend(tier::samples(version));
+
+    all.extend(recovery_samples(version));
+    all.extend(tables::samples(version));
+
+    let cordoned = BrokerHeartbeat { cordoned: true, ..heartbeat() };
+    let request = ForwardedRequest {
+        timeout_ms: 1500,
+        acls: None,
+        request: Request::BrokerHeartbeat(cordoned),
+    };
+    all.push(sample(kind::FORWARD, "cordoned", &request, version));
+    all.extend(role_samples(version));
+    all.extend(console_session_samples(version));
+
+    all.extend(tier::undo_samples(version));
+    let request = Request::BrokerHeartbeat(BrokerHeartbeat { ignores_case: true, ..heartbeat() });
+    let request = ForwardedRequest { timeout_ms: 1500, acls: None, request };
+    all.push(sample(kind::FORWARD, "ignores case", &request, version));
+
+    let slow = BrokerHeartbeat { sync_micros: Some(300_000), disk_slow: true, ..heartbeat() };
+    let request = ForwardedRequest { request: Request::BrokerHeartbeat(slow), ..request };
+    all.push(sample(kind::FORWARD, "slow disk", &request, version));
+    all.extend(caller_samples(version));
+
+    all.extend(incomplete_leader_samples(version));
+    all.extend(jobs::samples(version));
+
+    let topic_id = chronik_types::TopicId(chronik_types::Uuid([7; 16]));
+    let abandoned = vec![chronik_types::TopicPartition { topic_id, partition: 3 }];
+    all.push(sample(kind::ABANDONED_UPLOADS, "", &abandoned, version));
+    all.push(sample(kind::ABANDONED_UPLOADS_NOTED, "", &(), version));
+
+    let mut latency = samples::latency(&mut g());
+    latency.disks.iter_mut().for_each(|disk| disk.needs_journal_volume = true);
+    all.push(sample(kind::LATENCY, "saturated disk", &latency, version));
+    latency.store_replication_nodes = vec![3];
+    all.push(sample(kind::LATENCY, "store replication", &latency, version));
+
     if version >= 15 {
         let file = chronik_controller::FileSettings {
             min_isr: Some(1),
@@ -286,7 +272,6 @@ fn mirror_samples(version: u32) -> Vec<Sample> {
             is_last: true,
         }),
     ];
-    let moves = moves.into_iter().filter(|_| version >= 13);
     let requests = changes.into_iter().chain(moves).map(|change| {
         let name = format!("AlterMirror {}", variant(&change));
         let request = Request::AlterMirror(AlterMirror { name: text("m"), id, change });
@@ -413,32 +398,6 @@ fn every_kind_has_a_sample() {
     }
 }
 
-/// Such a node cannot decode a response to CreateTopics with another key. To add a key, omit it from
-/// `CreatedTopic` in `version_1`.
-#[test]
-fn nodes_with_version_1_know_all_topic_keys() {
-    let known = chronik_golden::read("messages/control-1", "topic keys");
-    let known: Vec<_> = str::from_utf8(&known).unwrap().split(',').collect();
-    let config = |key: &chronik_config_keys::ConfigKey| chronik_controller::EffectiveConfig {
-        name: key.name.into(),
-        value: None,
-        source: 5,
-        is_sensitive: false,
-    };
-    let created = chronik_controller::CreatedTopic {
-        topic_id: chronik_types::TopicId::default(),
-        num_partitions: 1,
-        replication_factor: 1,
-        configs: chronik_config_keys::topic_keys().map(config).collect(),
-    };
-    let sent: chronik_controller::CreatedTopic =
-        decode_response(kind::FORWARDED, &encode(kind::FORWARDED, &created, 1)).unwrap();
-    assert!(sent.configs.len() > 30);
-    for config in sent.configs.iter() {
-        assert!(known.contains(&&*config.name), "{}", config.name);
-    }
-}
-
 /// The heartbeat of a later version, as prost derives it.
 #[derive(Clone, PartialEq, prost::Message)]
 struct LaterHeartbeat {
@@ -499,38 +458,18 @@ fn a_later_field_is_invisible_until_it_is_set_and_then_only_a_response_decodes()
 #[test]
 fn a_request_with_an_unknown_variant_or_a_further_field_does_not_decode() {
     let request = Request::BrokerHeartbeat(heartbeat());
-    let decodes_after = |version, change: fn(&mut Vec<u8>)| {
-        let valid = encode(kind::FORWARD, &request, version);
+    let decodes_after = |change: fn(&mut Vec<u8>)| {
+        let valid = encode(kind::FORWARD, &request, VERSIONS.max);
         let mut head = valid.head.to_vec();
         change(&mut head);
         decode_request::<Request>(kind::FORWARD, &Message { head: head.into(), ..valid }).is_ok()
     };
-    // The variant, then the number of fields.
-    assert!(decodes_after(1, |head| assert_eq!(head[..2], [8, 5])));
-    assert!(!decodes_after(1, |head| head[0] = 200));
-    assert!(!decodes_after(1, |head| head[1] += 1));
-    assert!(!decodes_after(1, |head| head.push(1)));
     // The key and length of the content, then the key of the variant.
-    assert!(decodes_after(2, |head| assert_eq!(head[2], 8 << 3 | 2)));
-    assert!(!decodes_after(2, |head| {
+    assert!(decodes_after(|head| assert_eq!(head[2], 8 << 3 | 2)));
+    assert!(!decodes_after(|head| {
         head.splice(1..3, [head[1] + 1, 0xFA, 0x01]);
     }));
-    assert!(!decodes_after(2, |head| head.extend([2 << 3, 1])));
-}
-
-#[test]
-fn a_request_of_a_feature_has_only_its_tag_in_version_1_and_is_rejected() {
-    use chronik_controller::{AlterMirror, MirrorChange};
-    chronik_features::controller_requests::register();
-    let request = Request::AlterMirror(AlterMirror {
-        name: "m".to_owned(),
-        id: chronik_types::Uuid::ZERO,
-        change: MirrorChange::Delete,
-    });
-
-    let message = encode(kind::FORWARD, &request, 1);
-    assert_eq!(message.head.to_vec(), [27_u8]);
-    assert!(decode_request::<Request>(kind::FORWARD, &message).is_err());
+    assert!(!decodes_after(|head| head.extend([2 << 3, 1])));
 }
 
 #[test]

@@ -134,10 +134,7 @@ async fn only_minutes_with_traffic_of_applications_have_a_summary() {
     measure_fetch(4);
     let summary = json!(summarizer.take(&broker.monitoring).await);
     assert_eq!(summary["consumed_bytes"], 7);
-    assert_eq!(
-        summary.get("topics").is_some(),
-        chronik_monitoring::lag::is_measured(&broker.monitoring)
-    );
+    assert!(summary.get("topics").is_some());
     assert_eq!(
         summary["apis"],
         json!([{"api": "Fetch", "requests": 2, "phases": {"process": 2.5}}])

@@ -3,9 +3,6 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use chronik_controller::{
-    FeatureUpdate, OPERATIONS_LEVEL, RECORD_VERSION, Request, UpdateFeatures,
-};
 use chronik_monitoring::event_log::summary::Summarizer;
 use chronik_monitoring::metrics::groups::GroupSeries;
 use chronik_monitoring::metrics::topics::TopicMeter;
@@ -24,11 +21,6 @@ use crate::testing::{Cluster, eventually, send, wait_for};
 
 async fn start() -> Cluster {
     let cluster = Cluster::start(2, Duration::from_secs(300)).await;
-    let name = RECORD_VERSION.to_owned();
-    let updates = vec![FeatureUpdate { name, level: OPERATIONS_LEVEL, upgrade_type: 1 }];
-    cluster
-        .controller
-        .handle(Request::UpdateFeatures(UpdateFeatures { updates, validate_only: false }));
     cluster.create_topic(CONSUMER_OFFSETS, 1, &[1]);
     cluster.create_topic("orders", 2, &[2]);
     eventually("an address", || cluster.broker(1).controller.peers().addresses().len() == 1).await;

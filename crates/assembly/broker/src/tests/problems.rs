@@ -5,7 +5,7 @@ use std::path::Path;
 use std::time::Duration;
 
 use chronik_config_keys::ConfigMap;
-use chronik_core::problem::{Kind, Problem, Severity};
+use chronik_core::problem::{Kind, Problem};
 use chronik_core::tasks;
 use chronik_metadata::{DefaultMinIsr, MetadataImage};
 use chronik_monitoring::problems::announcement::{Announcement, Announcer};
@@ -102,22 +102,6 @@ fn old_checks_of_other_nodes_do_not_blame_the_network() {
     let mut just_started = contacts([Some(leader(&[])), Some(follower(&[3])), Some(follower(&[]))]);
     just_started.get_mut(&BrokerId(3)).unwrap().unchanged_for = Duration::from_secs(1);
     assert_eq!(list(1, &just_started, &image), []);
-}
-
-#[test]
-fn an_older_leader_counts_without_a_report() {
-    let with_older_leader = |third| {
-        let mut contacts = contacts([None, Some(follower(&[])), third]);
-        contacts.get_mut(&BrokerId(1)).unwrap().response = Response::Older;
-        list(2, &contacts, &MetadataImage::default())
-    };
-    let problems = with_older_leader(Some(follower(&[])));
-    assert_eq!(problems[0].objects, ["node/1"]);
-    let expected = "The nodes run different versions: 1.0 on nodes 2 and 3; an earlier one without health reports on node 1.";
-    assert_eq!(
-        (texts(&problems), problems[0].severity()),
-        (vec![expected.to_owned()], Severity::Notice)
-    );
 }
 
 #[test]

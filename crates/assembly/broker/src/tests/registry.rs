@@ -17,9 +17,7 @@ use std::time::Duration;
 
 use bytes::Bytes;
 use chronik_config::Authorizer;
-use chronik_controller::{
-    CreateAcls, FeatureUpdate, RECORD_VERSION, Request as Change, SCHEMAS_LEVEL, UpdateFeatures,
-};
+use chronik_controller::{CreateAcls, Request as Change};
 use chronik_core::feature::Feature;
 use chronik_features::registry::SchemaRegistry;
 use chronik_protocol::batch::BatchBuilder;
@@ -43,17 +41,9 @@ use crate::testing::{Cluster, content, eventually, send, wait_for};
 const COMPACT: (&str, &str) = ("cleanup.policy", "compact");
 const MANAGED: (&str, &str) = ("schema.registry.managed", "true");
 
-fn finish_upgrade(cluster: &Cluster) {
-    let update =
-        FeatureUpdate { name: RECORD_VERSION.to_owned(), level: SCHEMAS_LEVEL, upgrade_type: 1 };
-    let request = UpdateFeatures { updates: vec![update], validate_only: false };
-    cluster.controller.handle(Change::UpdateFeatures(request));
-}
-
 /// Brokers without a cache of flushed records.
 async fn start(nodes: i32) -> Cluster {
     let cluster = Cluster::with_cache(nodes, Duration::from_secs(300), 0).await;
-    finish_upgrade(&cluster);
     let others = usize::try_from(nodes - 1).unwrap();
     let knows_all = |id| cluster.broker(id).controller.peers().addresses().len() == others;
     eventually("brokers have addresses", || (1..=nodes).all(knows_all)).await;
@@ -172,15 +162,9 @@ fn problem_kinds(broker: &Broker) -> Vec<String> {
 }
 
 #[tokio::test]
-async fn the_first_write_creates_the_topic_after_the_upgrade_is_finished() {
+async fn the_first_write_creates_the_topic() {
     let cluster = Cluster::start(3, Duration::from_secs(300)).await;
     assert_eq!(get(cluster.broker(1), "/subjects").await, json!([]));
-    assert_error(
-        &register(cluster.broker(1), "s", 1).await,
-        42205,
-        "chronik cluster finish-upgrade",
-    );
-    finish_upgrade(&cluster);
     let invalid = json!({ "schema": "{" });
     let invalid = call_as(cluster.broker(1), "admin", "POST /subjects/s/versions", &invalid).await;
     assert_eq!(invalid["error_code"], 42201);
@@ -219,7 +203,6 @@ pub(crate) async fn concurrent_writes_on_all_nodes_get_different_ids() {
 async fn rights_are_those_of_the_topic_and_are_audited() {
     let super_users = ["User:admin".to_owned()].into();
     let cluster = Cluster::restricted(Authorizer { super_users, allow_without_acl: false }).await;
-    finish_upgrade(&cluster);
     let acls = acls(&["alice Write topic orders", "bob Read topic orders"]);
     cluster.controller.handle(Change::CreateAcls(CreateAcls { acls }));
     let broker = cluster.broker(1);

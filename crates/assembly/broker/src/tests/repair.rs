@@ -6,10 +6,7 @@ use std::path::PathBuf;
 use std::sync::Arc;
 use std::time::Duration;
 
-use chronik_controller::{
-    FeatureUpdate, OPERATIONS_LEVEL, RECORD_VERSION, Request, Response, TransferLeadership,
-    UpdateFeatures,
-};
+use chronik_controller::{Request, Response, TransferLeadership};
 use chronik_env::{Disk as _, DiskCallKind, DiskFault, OpenMode};
 use chronik_features::repair::Obstacle;
 use chronik_features::repair::progress_file::Pass;
@@ -370,10 +367,6 @@ async fn only_the_current_leader_transfers_and_only_to_an_in_sync_replica() {
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn the_scrubber_continues_its_pass_after_a_restart() {
     let mut test = Test::start(&[1, 2]).await;
-    let name = RECORD_VERSION.to_owned();
-    let updates = vec![FeatureUpdate { name, level: OPERATIONS_LEVEL, upgrade_type: 1 }];
-    let upgrade = UpdateFeatures { updates, validate_only: false };
-    test.cluster.controller.handle(Request::UpdateFeatures(upgrade));
     let broker = Arc::clone(test.cluster.broker(2));
     let started = Some(broker.env.clock.wall());
     *broker.features.repairs.progress.pass.lock() =

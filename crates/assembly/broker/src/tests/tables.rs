@@ -5,8 +5,7 @@ use std::time::Duration;
 
 use bytes::Bytes;
 use chronik_controller::{
-    AlterTable, ConfigChange, FeatureUpdate, IncrementalAlterConfigs, PACKED_LEVEL, RECORD_VERSION,
-    RECOVERY_LEVEL, Request, ResourceName, Response, TABLES_2_LEVEL, TableChange, UpdateFeatures,
+    AlterTable, ConfigChange, IncrementalAlterConfigs, Request, ResourceName, Response, TableChange,
 };
 use chronik_env::store::{SimStore, StoreErrorKind, StoreFaults};
 use chronik_features::store::{StoreLimits, StoreOptions};
@@ -23,13 +22,6 @@ const OFTEN: Duration = Duration::from_millis(10);
 const NEVER: Duration = Duration::from_secs(3_600);
 const NO_RECORDS: (&str, &str) = ("retention.bytes", "0");
 const URL: (&str, &str) = ("remote.log.storage.url", "s3://test");
-
-fn upgrade(cluster: &Cluster, level: i16) {
-    let updates = vec![FeatureUpdate { name: RECORD_VERSION.into(), level, upgrade_type: 1 }];
-    cluster
-        .controller
-        .handle(Request::UpdateFeatures(UpdateFeatures { updates, validate_only: false }));
-}
 
 struct Test {
     cluster: Cluster,
@@ -67,7 +59,6 @@ impl Test {
             },
         )
         .await;
-        upgrade(&cluster, RECOVERY_LEVEL);
         let configs =
             [&[("table.enable", "true"), ("table.commit.interval.ms", "100")], configs].concat();
         let topic_id = cluster.create_topic_with("t", 1, &Vec::from_iter(1..=nodes), &configs);
@@ -371,13 +362,10 @@ async fn a_table_outlives_its_topic_until_it_is_dropped_and_collected() {
 }
 
 #[tokio::test]
-async fn a_table_needs_the_level_and_a_shared_store() {
+async fn a_table_needs_a_shared_store() {
     let cluster = Cluster::configured(2, |_, _| ()).await;
     let tp = TopicPartition { topic_id: cluster.create_topic("t", 1, &[1]), partition: 0 };
     let test = Test { cluster, store: SimStore::new(1), tp };
-    upgrade(&test.cluster, PACKED_LEVEL);
-    assert!(test.set("table.enable", "true").unwrap_err().contains("finish-upgrade"));
-    upgrade(&test.cluster, RECOVERY_LEVEL);
     assert!(test.set("table.enable", "true").unwrap_err().contains(URL.0));
     assert!(
         test.set("table.mode", "latest")
@@ -389,19 +377,11 @@ async fn a_table_needs_the_level_and_a_shared_store() {
 }
 
 #[tokio::test]
-async fn format_2_and_its_settings_wait_for_the_level_and_reach_a_paused_table() {
+async fn a_paused_table_keeps_its_partitions() {
     let test = Test::start(1, NEVER, &[]).await;
     test.append().await;
     test.await_rows(80).await;
     test.set("table.enable", "false").unwrap();
-    let is_numbered = || test.pointer().metadata_file.contains("/metadata/000");
-    assert!(!is_numbered());
-    for (key, value) in [("table.value.format", "text"), ("table.partition.by", "day(created)")] {
-        assert!(test.set(key, value).unwrap_err().contains("finish-upgrade"));
-    }
-
-    upgrade(&test.cluster, TABLES_2_LEVEL);
-    eventually("the new name", is_numbered).await;
     assert_eq!(test.pointer().rows, 80);
     test.set("table.value.format", "text").unwrap();
     assert!(test.set("table.partition.by", "day(created)").unwrap_err().contains("cannot change"));

@@ -6,10 +6,7 @@ pub(crate) mod losses;
 use std::sync::Arc;
 use std::time::Duration;
 
-use chronik_controller::{
-    FeatureUpdate, RECORD_VERSION, RECOVERY_LEVEL, RELEASE_14_LEVEL, Request, TIER_LEVEL,
-    UpdateFeatures,
-};
+use chronik_controller::{CURRENT_LEVEL, FeatureUpdate, RECORD_VERSION, Request, UpdateFeatures};
 use chronik_env::store::{SimStore, StoreErrorKind, StoreFaults};
 use chronik_features::store::{Operation, StoreLimits, StoreOptions};
 use chronik_features::tier::{TierOptions, catalogs, report};
@@ -43,15 +40,6 @@ struct Test {
 impl Test {
     /// A tiered topic on all nodes. Catalogs are written, and garbage is deleted, after `delay`.
     async fn start(replicas: &[i32], delay: Duration, configs: &[(&str, &str)]) -> Self {
-        Self::at_level(RECOVERY_LEVEL, replicas, delay, configs).await
-    }
-
-    async fn at_level(
-        level: i16,
-        replicas: &[i32],
-        delay: Duration,
-        configs: &[(&str, &str)],
-    ) -> Self {
         let store = SimStore::new(1);
         let store_options = StoreOptions {
             limits: StoreLimits { memory_timeout: Duration::from_millis(50), ..StoreLimits::SMALL },
@@ -78,7 +66,11 @@ impl Test {
                 Arc::new([("remote.log.backup.enable".into(), "true".into())].into());
         })
         .await;
-        let updates = vec![FeatureUpdate { name: RECORD_VERSION.into(), level, upgrade_type: 1 }];
+        let updates = vec![FeatureUpdate {
+            name: RECORD_VERSION.into(),
+            level: CURRENT_LEVEL,
+            upgrade_type: 1,
+        }];
         cluster
             .controller
             .handle(Request::UpdateFeatures(UpdateFeatures { updates, validate_only: false }));
@@ -355,14 +347,8 @@ async fn a_damaged_segment_of_a_sole_replica_is_repaired_from_the_tier() {
 
 #[tokio::test]
 pub(crate) async fn the_collector_deletes_only_what_the_base_proves_to_be_garbage() {
-    // At this level, no repair replaces the lost list.
-    let mut test = Test::at_level(
-        TIER_LEVEL,
-        &[1],
-        5 * OFTEN,
-        &[("retention.bytes", "10000"), NO_LOCAL_RECORDS],
-    )
-    .await;
+    let mut test =
+        Test::start(&[1], 5 * OFTEN, &[("retention.bytes", "10000"), NO_LOCAL_RECORDS]).await;
     test.upload().await;
     let end = test.upload().await;
     eventually("retention", || test.pointer().bytes < 10_000 + 4_096 && test.local_start(1) == end)
@@ -392,7 +378,7 @@ pub(crate) async fn the_collector_deletes_only_what_the_base_proves_to_be_garbag
 
 #[tokio::test]
 async fn the_objects_of_an_abandoned_upload_are_deleted_without_a_later_upload() {
-    let test = Test::at_level(RELEASE_14_LEVEL, &[1, 2], 5 * OFTEN, &[]).await;
+    let test = Test::start(&[1, 2], 5 * OFTEN, &[]).await;
     let end = test.upload().await;
     test.collect().await;
     let uploaded = test.pointer();

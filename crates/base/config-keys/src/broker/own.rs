@@ -130,8 +130,10 @@ broker_table! { OWN;
         "The interval in which all segments are read to find and repair damage. 0 disables this.";
     "log.scrub.bytes.per.second": Long = Some("8388608"), AtLeast(1), ReadOnly,
         "The rate at which segments are read to find damage.";
-    "record.validation": String = Some("full"), OneOf(&["full", "header"]), ClusterWide,
-        "Accepted for compatibility: every record of a produced batch is checked.";
+    "stopped.upgrade.to": String = None, Any, ReadOnly,
+        "States that all nodes of the cluster were stopped for the upgrade to this version. A cluster that has not finished its upgrade to the previous release needs it once.";
+    "stopped.upgrade.accept.acls": Bool = Some("false"), Any, ReadOnly,
+        "Accepts that stored ACLs for groups, roles or address ranges, which an early release has ignored, begin to grant access with the upgrade.";
     "cross.rack.replication": String = Some("direct"), OneOf(&["direct", "store"]), ClusterWide,
         "The default of the topic configuration cross.rack.replication. The value store needs remote.log.storage.url and broker.rack.";
     "cross.rack.replication.hedging.enable": Bool = Some("true"), Any, ReadOnly,

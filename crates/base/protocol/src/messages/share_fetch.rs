@@ -9,8 +9,7 @@ use crate::codec::{Records, messages};
 messages! {
     api ShareFetch: ShareFetchRequest<'a> => ShareFetchResponse<'r>;
 
-    /// The changes of a share session, acknowledgements, and the limits of the response. Only Chronik has
-    /// `defaults_to_earliest`, which replaces the default of `share.auto.offset.reset`.
+    /// The changes of a share session, acknowledgements, and the limits of the response.
     struct ShareFetchRequest<'a> {
         group_id: Option<Cow<'a, str>>;
         member_id: Option<Cow<'a, str>>, default Some("".into());
@@ -24,7 +23,6 @@ messages! {
         is_renew_ack: bool, 2+;
         topics: Vec<ShareFetchTopic>;
         forgotten_topics_data: Vec<ShareForgottenTopic>;
-        defaults_to_earliest: bool, 2+ ignorable, tag 10000;
     }
 
     struct ShareFetchTopic {

@@ -38,8 +38,6 @@ pub struct AclIndex {
     covered: Resources<usize>,
     shared: SharedEntries,
     roles: Roles,
-    /// Whether the entries of groups and roles apply.
-    has_roles_level: bool,
     /// Of the entries only.
     fingerprint: u64,
 }
@@ -236,35 +234,17 @@ impl AclIndex {
         &mut self.roles
     }
 
-    /// Whether the cluster has [`super::ROLES_LEVEL`]. Below it, no node evaluates the entries of groups and roles,
-    /// so that nodes of two releases decide alike.
-    #[must_use]
-    pub fn has_roles_level(&self) -> bool {
-        self.has_roles_level
-    }
-
-    /// See [`Self::has_roles_level`].
-    pub fn set_roles_level(&mut self, is_reached: bool) {
-        self.has_roles_level = is_reached;
-    }
-
-    /// Whether there is a role, or an entry that names a group or a role.
-    #[must_use]
-    pub fn uses_groups_or_roles(&self) -> bool {
-        !self.roles.is_empty() || !self.shared.is_empty()
-    }
-
     /// Whether a decision can depend on groups and roles.
     pub(super) fn evaluates_groups_and_roles(&self) -> bool {
-        (self.has_roles_level || mutations::apply_groups_before_level()) && !self.shared.is_empty()
+        !self.shared.is_empty()
     }
 
     /// A number that changes with everything here that can change a decision: another node can check that it has the
-    /// same rights. Below [`super::ROLES_LEVEL`], it is the number that earlier releases compute.
+    /// same rights. Nodes of the previous release must compute the same number.
     #[must_use]
     pub fn fingerprint(&self) -> u64 {
-        let level = u64::from(self.evaluates_groups_and_roles());
-        self.fingerprint.wrapping_add(self.roles.fingerprint()).wrapping_add(level)
+        let has_shared = u64::from(self.evaluates_groups_and_roles());
+        self.fingerprint.wrapping_add(self.roles.fingerprint()).wrapping_add(has_shared)
     }
 
     /// Whether a client is allowed to perform an action. `without_acl` is the decision for resources that no entry

@@ -12,9 +12,6 @@ use super::ROLE_TYPE;
 use super::index::{ByName, hash};
 use crate::{Principal, mutations};
 
-/// The level of `chronik.metadata.version` from which all nodes know roles, and evaluate entries for groups and roles.
-pub const ROLES_LEVEL: i16 = 11;
-
 /// The unit in which roles are stored and copied: the existence of a role, or one of its members.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub struct RoleEntry {

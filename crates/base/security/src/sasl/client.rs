@@ -4,7 +4,6 @@ use std::{fmt, num::NonZeroU32};
 
 use base64::{Engine as _, engine::general_purpose::STANDARD};
 use chronik_types::Secret;
-use zeroize::Zeroizing;
 
 use super::{Mechanism, NONCE_BYTES, ScramMechanism, equal, salt_password};
 
@@ -28,24 +27,6 @@ impl fmt::Debug for ClientCredentials {
     }
 }
 
-/// The result of [`salt_password`]. It replaces the password for one stored credential of SCRAM.
-#[derive(Clone)]
-pub struct SaltedPassword(Zeroizing<Vec<u8>>);
-
-impl SaltedPassword {
-    /// Wraps the bytes.
-    #[must_use]
-    pub fn new(bytes: Vec<u8>) -> Self {
-        Self(Zeroizing::new(bytes))
-    }
-}
-
-impl fmt::Debug for SaltedPassword {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.write_str("SaltedPassword")
-    }
-}
-
 /// The server sent an unexpected message or does not know the password.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum InvalidServer {
@@ -62,13 +43,8 @@ pub struct ClientExchange {
     state: State,
 }
 
-enum ScramPassword {
-    Text(Secret),
-    Salted(SaltedPassword),
-}
-
 enum State {
-    First { mechanism: ScramMechanism, password: ScramPassword, nonce: String, bare: String },
+    First { mechanism: ScramMechanism, password: Secret, nonce: String, bare: String },
     Final { mechanism: ScramMechanism, signature: Vec<u8> },
     Complete,
 }
@@ -89,18 +65,11 @@ impl ClientExchange {
                 let user = user.replace('=', "=3D").replace(',', "=2C");
                 let bare = format!("n={user},r={nonce}");
                 let message = format!("n,,{bare}");
-                let password = ScramPassword::Text(password.clone());
+                let password = password.clone();
                 (State::First { mechanism: *mechanism, password, nonce, bare }, message)
             }
         };
         (Self { state }, message.into_bytes())
-    }
-
-    /// Lets a login with SCRAM continue with this value instead of the password of its credentials.
-    pub fn use_salted_password(&mut self, salted: &SaltedPassword) {
-        if let State::First { password, .. } = &mut self.state {
-            *password = ScramPassword::Salted(salted.clone());
-        }
     }
 
     /// Handles a message of the server. Returns the next message; `None` after the last one.
@@ -129,7 +98,7 @@ impl ClientExchange {
 /// Computes the last message of the client, and the signature that the server must send.
 fn prove(
     mechanism: ScramMechanism,
-    password: &ScramPassword,
+    password: &Secret,
     client_nonce: &str,
     bare: &str,
     first: &[u8],
@@ -145,10 +114,7 @@ fn prove(
     {
         return None;
     }
-    let salted = match password {
-        ScramPassword::Text(text) => salt_password(mechanism, text, &salt, iterations),
-        ScramPassword::Salted(salted) => salted.0.as_slice().to_vec(),
-    };
+    let salted = salt_password(mechanism, password, &salt, iterations);
     let client_key = mechanism.hmac(&salted, b"Client Key");
     // `biws` is the encoded header `n,,`.
     let without_proof = format!("c=biws,r={nonce}");

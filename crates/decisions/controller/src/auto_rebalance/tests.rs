@@ -153,20 +153,3 @@ fn the_throttle_of_an_operator_stays() {
     assert_eq!(state(&cluster, 4), None);
     assert_unchanged(&cluster.committed);
 }
-
-#[test]
-fn moves_wait_for_the_upgrade_of_a_broker_that_would_not_limit_them() {
-    let level = MAINTENANCE_LEVEL - 1;
-    let mut cluster = Cluster::with_features(&ENABLED, vec![(RECORD_VERSION.to_owned(), level)]);
-    cluster.start(1, None);
-    cluster.create(topic(1, "t", 12, 1)).unwrap();
-    let mut older = cluster.registration(2);
-    older.features.iter_mut().find(|feature| feature.name == RECORD_VERSION).unwrap().max = level;
-    cluster.register(older).unwrap();
-    cluster.pass(10, &[1, 2]);
-    assert_eq!(moving(&cluster), 0);
-
-    cluster.start(2, None);
-    cluster.pass(10, &[1, 2]);
-    assert_eq!(moving(&cluster), 6);
-}

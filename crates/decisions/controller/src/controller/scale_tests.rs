@@ -5,33 +5,28 @@ use chronik_metadata::record::{AddPartitions, Change};
 use chronik_types::internal_topics::CONSUMER_OFFSETS;
 use chronik_types::{BrokerId, ErrorCode};
 
-use crate::features::{PACKED_LEVEL, RECORD_VERSION};
+use crate::Request;
 use crate::handlers::{CreatePartitions, CreatePartitionsTopic, CreateTopics};
 use crate::new_partitions::CLUSTER_PARTITIONS_MAX;
 use crate::testing::{Cluster, id, topic};
-use crate::{FeatureUpdate, Request, UpdateFeatures};
 
 #[test]
-fn a_failover_takes_few_bytes_for_each_partition_after_the_upgrade() {
-    let fail_over = |level| {
-        let mut cluster = Cluster::new_cluster_of(3);
-        let updates = vec![FeatureUpdate { name: RECORD_VERSION.into(), level, upgrade_type: 2 }];
-        let request = UpdateFeatures { updates, validate_only: false };
-        cluster.commit_request(Request::UpdateFeatures(request));
-        for n in 1..=3 {
-            cluster.create(topic(n, &format!("t{n}"), 1_000, 3)).unwrap();
-        }
-        assert!(cluster.controller.on_broker_crash(cluster.now, BrokerId(2), cluster.now));
-        cluster.controller.on_deadline(cluster.now);
-        let batch = cluster.controller.next_batch().unwrap();
-        cluster.apply(&batch);
-        let is_packed = batch.changes().any(|(it, _)| matches!(it, Change::PartitionChanges(_)));
-        assert_eq!(is_packed, level == PACKED_LEVEL);
-        (encode_batch(&batch).len(), cluster.committed.topics().cloned().collect::<Vec<_>>())
-    };
-    let (bytes, topics) = fail_over(PACKED_LEVEL);
-    assert!(bytes < 3 * 3_000, "{bytes}");
-    assert_eq!(topics, fail_over(PACKED_LEVEL - 1).1);
+fn a_failover_takes_few_bytes_for_each_partition() {
+    let mut cluster = Cluster::new_cluster_of(3);
+    for n in 1..=3 {
+        cluster.create(topic(n, &format!("t{n}"), 1_000, 3)).unwrap();
+    }
+    assert!(cluster.controller.on_broker_crash(cluster.now, BrokerId(2), cluster.now));
+    cluster.controller.on_deadline(cluster.now);
+    let batch = cluster.controller.next_batch().unwrap();
+    cluster.apply(&batch);
+
+    assert!(batch.changes().any(|(it, _)| matches!(it, Change::PartitionChanges(_))));
+    assert!(encode_batch(&batch).len() < 3 * 3_000);
+    for (_, _, partition) in cluster.committed.partitions() {
+        assert!(partition.isr.len() == 2 && !partition.isr.contains(&BrokerId(2)));
+        assert!(partition.isr.contains(&partition.leader));
+    }
 }
 
 #[test]

@@ -70,15 +70,6 @@ fn records_of_a_shared_batch_have_their_own_authors() {
 }
 
 #[test]
-fn authors_are_not_written_without_their_feature_level() {
-    let mut cluster = Cluster::new_cluster(&[]);
-    let disable = FeatureUpdate { name: RECORD_VERSION.to_owned(), level: 0, upgrade_type: 2 };
-    let request = UpdateFeatures { updates: vec![disable], validate_only: false };
-    cluster.commit_request(Request::UpdateFeatures(request));
-    assert!(batch_of(&mut cluster, vec![(Some("User:ann"), create(1))]).authors.is_empty());
-}
-
-#[test]
 fn requests_share_a_batch_and_batches_name_their_predecessor() {
     let mut cluster = Cluster::of(1);
     let first = cluster.handle(create(1));

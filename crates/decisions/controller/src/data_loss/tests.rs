@@ -1,6 +1,6 @@
 use std::sync::Arc;
 
-use chronik_metadata::{RELEASE_14_LEVEL, StorageHealth, snapshot};
+use chronik_metadata::{PREVIOUS_LEVEL, RECORD_VERSION, StorageHealth, snapshot};
 use chronik_types::{DirectoryId, ErrorCode, Uuid};
 
 use super::*;
@@ -221,7 +221,7 @@ fn a_cancelled_move_that_removes_the_last_in_sync_replica_is_a_loss() {
 
 #[test]
 fn no_mark_is_written_while_the_previous_release_can_run() {
-    let mut cluster = cluster_with(&[(RECORD_VERSION, RELEASE_14_LEVEL)]);
+    let mut cluster = cluster_with(&[(RECORD_VERSION, PREVIOUS_LEVEL)]);
     let single = create(&mut cluster, 1, &[1], "1");
     let unclean = create(&mut cluster, 2, &[2, 3], "1");
     cluster.configure("t2", "unclean.leader.election.enable", "true");

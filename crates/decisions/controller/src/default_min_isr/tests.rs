@@ -1,7 +1,7 @@
 use chronik_types::{ErrorCode, TopicPartition};
 
 use super::*;
-use crate::features::{RELEASE_14_LEVEL, initial_features};
+use crate::features::{CURRENT_LEVEL, PREVIOUS_LEVEL, RECORD_VERSION, initial_features};
 use crate::partition_change::TopicRules;
 use crate::testing::Cluster;
 use crate::{
@@ -29,7 +29,7 @@ fn minimum(cluster: &Cluster, partition: TopicPartition) -> usize {
 fn of_previous_release() -> Cluster {
     let mut features = initial_features();
     features.retain(|(name, _)| name != RECORD_VERSION);
-    features.push((RECORD_VERSION.to_owned(), RELEASE_14_LEVEL));
+    features.push((RECORD_VERSION.to_owned(), PREVIOUS_LEVEL));
 
     let mut cluster = Cluster::with_features(&[], features);
     (1..=3).for_each(|broker| cluster.start(broker, None));
@@ -37,7 +37,7 @@ fn of_previous_release() -> Cluster {
 }
 
 fn set_level(cluster: &mut Cluster, level: i16) {
-    let upgrade_type = if level == RELEASE_15_LEVEL { 1 } else { 2 };
+    let upgrade_type = if level == CURRENT_LEVEL { 1 } else { 2 };
     let updates = vec![FeatureUpdate { name: RECORD_VERSION.to_owned(), level, upgrade_type }];
     let request = Request::UpdateFeatures(UpdateFeatures { updates, validate_only: false });
     assert_eq!(cluster.commit_request(request), Response::UpdateFeatures(Ok(())));
@@ -131,7 +131,7 @@ fn the_end_of_the_upgrade_removes_the_stored_one_unless_a_file_states_it() {
         assert_eq!(report(&mut cluster, files), Some(1));
         assert_eq!(cluster.committed.applied_defaults().count(), 0);
 
-        set_level(&mut cluster, RELEASE_15_LEVEL);
+        set_level(&mut cluster, CURRENT_LEVEL);
         assert_eq!(report(&mut cluster, files), expected);
     }
 }
@@ -140,7 +140,7 @@ fn the_end_of_the_upgrade_removes_the_stored_one_unless_a_file_states_it() {
 fn the_end_of_the_upgrade_keeps_a_higher_value() {
     let mut cluster = of_previous_release();
     cluster.configure_broker("", MinIsr::KEY, "2");
-    set_level(&mut cluster, RELEASE_15_LEVEL);
+    set_level(&mut cluster, CURRENT_LEVEL);
     assert_eq!(report(&mut cluster, [SILENT; 3]), Some(2));
 }
 
@@ -150,7 +150,7 @@ fn the_stored_one_stays_while_its_removal_would_stop_writes() {
     let partition = cluster.create_on(1, &[1, 2, 3]);
     cluster.propose_isr(partition, &[1]).unwrap();
 
-    set_level(&mut cluster, RELEASE_15_LEVEL);
+    set_level(&mut cluster, CURRENT_LEVEL);
     assert_eq!(report(&mut cluster, [TWO; 3]), Some(1));
     assert_eq!(report(&mut cluster, [SILENT; 3]), Some(1));
 
@@ -165,7 +165,7 @@ fn a_lower_level_has_a_stored_value_and_no_newer_record() {
         let mut cluster = Cluster::new_cluster_of(3);
         report(&mut cluster, files);
 
-        set_level(&mut cluster, RELEASE_14_LEVEL);
+        set_level(&mut cluster, PREVIOUS_LEVEL);
         assert_eq!(stored(&cluster.committed), Some(expected));
         assert_eq!(cluster.committed.applied_defaults().count(), 0);
     }

@@ -13,7 +13,6 @@ use chronik_types::{BrokerEpoch, BrokerId, ErrorCode, ProducerId};
 
 use crate::broker_lifecycle::check_epoch;
 use crate::error::ApiError;
-use crate::features::{CLUSTER_RANGE_LEVEL, RECORD_VERSION};
 use crate::metadata_update::MetadataUpdate;
 use crate::mutations;
 
@@ -32,14 +31,6 @@ const BLOCK_LEN: i32 = 1000;
 const RANGE_LEN: i64 = 1 << 32;
 /// The end of all cluster ranges. JavaScript and many JSON parsers round larger numbers.
 const RANGES_END: i64 = 1 << 53;
-
-/// Whether a producer can still get this unused ID.
-#[must_use]
-pub fn is_assignable(image: &MetadataImage, id: ProducerId) -> bool {
-    id.is_in_cluster_range()
-        || image.feature(RECORD_VERSION) < Some(CLUSTER_RANGE_LEVEL)
-        || mutations::count_producer_ids_from_zero()
-}
 
 /// The IDs of the cluster range that no broker has yet. Empty until the cluster has selected its range.
 #[must_use]
@@ -63,7 +54,8 @@ pub(super) fn handle(
 ) -> Result<ProducerIdBlock, ApiError> {
     check_epoch(update.image(), request.broker_id, request.broker_epoch)?;
     let next = update.image().next_producer_id();
-    let first = if is_assignable(update.image(), next) { next } else { range_start(seed) };
+    let has_range = next.is_in_cluster_range() || mutations::count_producer_ids_from_zero();
+    let first = if has_range { next } else { range_start(seed) };
     let next_producer_id = first.0.checked_add(BLOCK_LEN.into()).ok_or_else(|| {
         let message = "Exhausted all producerIds as the next block's end producerId has exceeded \
                        the int64 type limit";
@@ -84,7 +76,6 @@ pub(crate) mod tests {
     use super::*;
     use crate::request::{Request, Response};
     use crate::testing::Cluster;
-    use crate::{FeatureUpdate, UpdateFeatures};
 
     fn allocate(cluster: &mut Cluster) -> i64 {
         let request = AllocateProducerIds { broker_id: BrokerId(1), broker_epoch: BrokerEpoch(0) };
@@ -94,25 +85,12 @@ pub(crate) mod tests {
         }
     }
 
-    fn set_level(cluster: &mut Cluster, level: i16, upgrade_type: i8) {
-        let updates = vec![FeatureUpdate { name: RECORD_VERSION.to_owned(), level, upgrade_type }];
-        let request = Request::UpdateFeatures(UpdateFeatures { updates, validate_only: false });
-        assert_eq!(cluster.commit_request(request), Response::UpdateFeatures(Ok(())));
-    }
-
     #[test]
-    pub(crate) fn a_cluster_selects_its_range_once_after_the_upgrade() {
+    pub(crate) fn a_cluster_selects_its_range_once() {
         let mut cluster = Cluster::new_cluster(&[]);
-        set_level(&mut cluster, CLUSTER_RANGE_LEVEL - 1, 2);
-        assert_eq!([allocate(&mut cluster), allocate(&mut cluster)], [0, 1000]);
-        set_level(&mut cluster, CLUSTER_RANGE_LEVEL, 1);
         let start = allocate(&mut cluster);
         assert!(ProducerId(start).is_in_cluster_range(), "{start}");
         assert_eq!(allocate(&mut cluster), start + 1000);
-        set_level(&mut cluster, CLUSTER_RANGE_LEVEL - 1, 2);
-        assert_eq!(allocate(&mut cluster), start + 2000);
-        set_level(&mut cluster, CLUSTER_RANGE_LEVEL, 1);
-        assert_eq!(allocate(&mut cluster), start + 3000);
     }
 
     #[test]

@@ -6,11 +6,8 @@ use chronik_metadata::record::{Change, ConsoleSession, RemoveConsoleSession};
 use chronik_types::ErrorCode;
 
 use crate::error::ApiError;
-use crate::features::check_level;
 use crate::metadata_update::MetadataUpdate;
 
-/// The level of `chronik.metadata.version` from which the nodes share the sessions of the console.
-pub const CONSOLE_SESSIONS_LEVEL: i16 = 11;
 /// Limit of one session. A token with 1,000 groups of 300 characters fits.
 const SESSION_BYTES_MAX: usize = 512 << 10;
 
@@ -66,8 +63,6 @@ pub(super) fn handle(
 
 fn put(update: &mut MetadataUpdate, version: SessionVersion) -> Result<(), ApiError> {
     let SessionVersion { session, now_ms } = version;
-    check_level(update.image(), CONSOLE_SESSIONS_LEVEL, "A session on all nodes")
-        .map_err(|message| ApiError::new(ErrorCode::UnsupportedVersion, message))?;
 
     let sessions = update.image().console_sessions();
     // The content has a random nonce, so only a repeated request is equal.
@@ -91,8 +86,7 @@ fn removal(id: String) -> Change {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::features::RECORD_VERSION;
-    use crate::handlers::{FeatureUpdate, UpdateFeatures};
+
     use crate::request::{Request, Response};
     use crate::testing::Cluster;
 
@@ -131,19 +125,5 @@ mod tests {
             assert_eq!(send(&mut cluster, request), expected);
         }
         assert_eq!(cluster.committed.console_sessions().get("a"), None);
-    }
-
-    #[test]
-    fn a_lower_level_has_no_sessions() {
-        let mut cluster = Cluster::new_cluster(&[]);
-        send(&mut cluster, version(0, b"")).unwrap();
-
-        let name = RECORD_VERSION.to_owned();
-        let lower = FeatureUpdate { name, level: CONSOLE_SESSIONS_LEVEL - 1, upgrade_type: 2 };
-        let request = UpdateFeatures { updates: vec![lower], validate_only: false };
-        cluster.commit_request(Request::UpdateFeatures(request));
-
-        assert_eq!(cluster.committed.console_sessions().get("a"), None);
-        assert_eq!(send(&mut cluster, version(0, b"")), Err(ErrorCode::UnsupportedVersion));
     }
 }

@@ -25,7 +25,7 @@ pub(super) use self::topics::TopicCreation;
 use crate::deletions::check_unprotected;
 use crate::error::ApiError;
 use crate::metadata_update::MetadataUpdate;
-use crate::mirrors::{check_mirror_name, check_mirrors_level, check_moves_level, mark};
+use crate::mirrors::{check_mirror_name, mark};
 
 /// The distance between the leader epoch of a mirrored partition and that of its source. Each election in the source
 /// uses up a part of it. Simulations have too few elections for the usual distance.
@@ -148,7 +148,6 @@ pub(super) fn handle(
     request: AlterMirror,
 ) -> Result<Refusals, ApiError> {
     let AlterMirror { name, id, change } = request;
-    check_mirrors_level(update.image())?;
     if let MirrorChange::Define(definition) = change {
         return define(update, definition).map(|()| Refusals::new());
     }
@@ -243,7 +242,7 @@ fn define(update: &mut MetadataUpdate, new: Box<record::Mirror>) -> Result<(), A
     }
 
     // No earlier release has kept rights in a mirror that is created now.
-    let is_new = new.version == 0 && check_moves_level(image).is_ok();
+    let is_new = new.version == 0;
     let no_exemptions = is_new.then(|| mark(name, Marked::AllExemptions(true), true));
     update.push(Change::Mirror(new));
     update.push_all(no_exemptions);

@@ -13,8 +13,7 @@ use crate::outage;
 use crate::partition_change::{PartitionChangeBuilder, TopicRules};
 use crate::sessions::Sessions;
 
-/// Report of a broker about its own replicas. It needs no check of the level, because only a broker that has seen
-/// [`crate::RECOVERY_LEVEL`] has volumes, and earlier releases cannot return after that.
+/// Report of a broker about its own replicas.
 #[derive(Clone, Debug)]
 pub struct AlterOfflineReplicas {
     /// The broker.

@@ -27,7 +27,7 @@ pub struct AlterPartition {
     pub broker_epoch: BrokerEpoch,
     /// Each is handled independently.
     pub partitions: Vec<AlterPartitionData>,
-    /// The brokers that do not replicate from this one. Set from [`crate::RECOVERY_LEVEL`] on.
+    /// The brokers that do not replicate from this one.
     pub unconnected: Vec<BrokerId>,
 }
 

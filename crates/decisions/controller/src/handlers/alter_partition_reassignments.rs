@@ -18,6 +18,7 @@ use crate::metadata_update::MetadataUpdate;
 use crate::new_partitions::{check_assignment, check_uncordoned};
 use crate::options::Options;
 use crate::partition_change::{Election, PartitionChangeBuilder, TopicRules};
+use crate::unclean_recovery::compares_logs;
 
 /// Starts and cancels reassignments of partitions.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
@@ -148,7 +149,7 @@ impl Reassignment<'_> {
         if isr.is_empty() {
             let rules = TopicRules::of(self.options, self.image, self.topic);
             match replicas.first() {
-                Some(_) if rules.unclean_election && rules.compares_logs_of(&replicas) => {}
+                Some(_) if rules.unclean_election && compares_logs(replicas.len()) => {}
                 Some(first) if rules.unclean_election => {
                     isr.push(*first);
                     is_lossy = !partition.elr().contains(first);

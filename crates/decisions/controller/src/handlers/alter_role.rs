@@ -3,13 +3,11 @@
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
-use chronik_metadata::MetadataImage;
 use chronik_metadata::record::Change;
 use chronik_security::acl::{InvalidPrincipal, RoleEntry, Roles, check_member, check_role_name};
 use chronik_types::ErrorCode;
 
 use crate::error::ApiError;
-use crate::features::{ROLES_LEVEL, check_level};
 use crate::metadata_update::MetadataUpdate;
 use crate::mirrors;
 
@@ -37,18 +35,8 @@ pub enum RoleAction {
     Delete,
 }
 
-/// Checks that all nodes evaluate groups and roles.
-///
-/// # Errors
-/// Its message begins with `what`.
-pub fn check_roles_level(image: &MetadataImage, what: &str) -> Result<(), ApiError> {
-    check_level(image, ROLES_LEVEL, what)
-        .map_err(|message| ApiError::new(ErrorCode::UnsupportedVersion, message))
-}
-
 /// Handles AlterRole.
 pub(super) fn handle(update: &mut MetadataUpdate, request: &AlterRole) -> Result<(), ApiError> {
-    check_roles_level(update.image(), "A role")?;
     request.check_form()?;
     request.check_existence(update.image().acls().roles())?;
 

@@ -8,11 +8,10 @@
 
 use chronik_metadata::MetadataImage;
 use chronik_metadata::record::{Change, RemoveTable, RestoreState, TableCommit, TableTokenKey};
-use chronik_types::{BrokerEpoch, BrokerId, ErrorCode, Uuid};
+use chronik_types::{BrokerEpoch, BrokerId, Uuid};
 
 use crate::broker_lifecycle::check_epoch;
 use crate::error::ApiError;
-use crate::features::check_recovery_level;
 use crate::metadata_update::MetadataUpdate;
 use crate::mutations;
 use crate::tables::has_running_table;
@@ -48,8 +47,6 @@ pub enum TableChange {
 
 pub(super) fn handle(update: &mut MetadataUpdate, request: AlterTable) -> Result<(), ApiError> {
     let image = update.image();
-    check_recovery_level(image, "A table")
-        .map_err(|message| ApiError::new(ErrorCode::UnsupportedVersion, message))?;
     check_epoch(image, request.broker_id, request.broker_epoch)?;
 
     let change = match request.change {

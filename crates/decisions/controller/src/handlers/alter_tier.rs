@@ -26,11 +26,11 @@ pub use self::topic_restore::RestoreTopic;
 use super::alter_mirror::TopicCreation;
 use crate::broker_lifecycle::check_epoch;
 use crate::data_loss;
-use crate::deletions::{self, Author, check_undo_level};
+use crate::deletions::{self, Author};
 use crate::error::ApiError;
 use crate::metadata_update::MetadataUpdate;
 use crate::mutations;
-use crate::tiers::{allows_tier, check_tier_level, is_compacted};
+use crate::tiers::{allows_tier, is_compacted};
 
 /// A change by a broker.
 #[derive(Clone, Debug)]
@@ -100,7 +100,7 @@ pub enum PointerChange {
     /// Advances the log start offset of a tiered partition, whatever its generation.
     Start(Offset),
     /// The log of the leader begins at this offset, after the end of the tier. The records between them are lost. Sent
-    /// from [`crate::RELEASE_15_LEVEL`] on.
+    /// from [`crate::CURRENT_LEVEL`] on.
     Gap(Offset),
 }
 
@@ -110,7 +110,6 @@ pub(super) fn handle(
     request: AlterTier,
     author: Author<'_>,
 ) -> Result<(), ApiError> {
-    check_tier_level(update.image())?;
     if !mutations::accept_pointer_of_old_incarnation() {
         check_epoch(update.image(), request.broker_id, request.broker_epoch)?;
     }
@@ -141,7 +140,6 @@ pub(super) fn handle(
         TierChange::EndCreation => restore::end_creation(update),
         TierChange::Settle(shards) => restore::settle(update, &shards),
         TierChange::Collect(base) => {
-            check_undo_level(update.image())?;
             change_state(update, |state| state.collected = state.collected.max(base));
             deletions::forget_before(update, base);
         }

@@ -29,23 +29,23 @@ pub struct BrokerHeartbeat {
     pub wants_fence: bool,
     /// Whether the broker requests a controlled shutdown.
     pub wants_shutdown: bool,
-    /// Whether all volumes of the broker are full. Set from [`crate::OPERATIONS_LEVEL`] on.
+    /// Whether all volumes of the broker are full.
     pub disk_full: bool,
-    /// Whether a disk of the broker does not complete writes. Set from [`crate::RECOVERY_LEVEL`] on.
+    /// Whether a disk of the broker does not complete writes.
     pub disk_stalled: bool,
     /// Whether such a stall has ended only recently, so that the broker should not get partitions yet.
     pub disk_was_stalled: bool,
-    /// Whether the broker starts after an unclean shutdown. Set from [`crate::RECOVERY_LEVEL`] on.
+    /// Whether the broker starts after an unclean shutdown.
     pub has_crashed: bool,
-    /// Whether all data directories of the broker are cordoned. Set from [`crate::CORDON_LEVEL`] on.
+    /// Whether all data directories of the broker are cordoned.
     pub cordoned: bool,
-    /// Whether a data directory of the broker ignores the case of names. Set from [`crate::MAINTENANCE_LEVEL`] on.
+    /// Whether a data directory of the broker ignores the case of names.
     pub ignores_case: bool,
-    /// The recent time of a write with its sync, on the slowest volume. Set from [`crate::MAINTENANCE_LEVEL`] on.
+    /// The recent time of a write with its sync, on the slowest volume.
     pub sync_micros: Option<u64>,
     /// Whether that time has been above [`crate::SLOW_SYNC_TIME`] for seconds, also without bulk writes.
     pub disk_slow: bool,
-    /// The settings for replicas in the file of the broker. Set from [`crate::RELEASE_15_LEVEL`] on.
+    /// The settings for replicas in the file of the broker. Set from [`crate::CURRENT_LEVEL`] on.
     pub file: Option<FileSettings>,
 }
 

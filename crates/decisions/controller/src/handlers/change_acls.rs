@@ -2,14 +2,11 @@
 
 use std::collections::BTreeSet;
 
-use chronik_metadata::MetadataImage;
 use chronik_metadata::record::{AccessControlEntry, Change};
-use chronik_security::acl::{Acl, AclFilter, CLUSTER, Host, ResourceType, is_group_or_role};
+use chronik_security::acl::{Acl, AclFilter, CLUSTER, Host, ResourceType};
 use chronik_types::ErrorCode;
 
 use crate::error::ApiError;
-use crate::features::{ADDRESS_RANGES_LEVEL, RECORD_VERSION};
-use crate::handlers::check_roles_level;
 use crate::metadata_update::MetadataUpdate;
 use crate::mirrors;
 
@@ -37,7 +34,7 @@ pub(super) fn create(
         .acls
         .iter()
         .map(|acl| {
-            CreateAcls::check(update.image(), acl)?;
+            CreateAcls::check(acl)?;
             mirrors::release_acl(update, acl);
             if !update.image().acls().contains(acl) && created.insert(acl) {
                 update.push(Change::CreateAcl(AccessControlEntry::from(acl)));
@@ -48,11 +45,11 @@ pub(super) fn create(
 }
 
 impl CreateAcls {
-    /// Checks one entry. Brokers check it too, because the active controller can be of an earlier release.
+    /// Checks one entry.
     ///
     /// # Errors
-    /// The entry is invalid, or not all nodes would evaluate it.
-    pub fn check(image: &MetadataImage, acl: &Acl) -> Result<(), ApiError> {
+    /// The entry is invalid.
+    pub fn check(acl: &Acl) -> Result<(), ApiError> {
         let reject = |message: &str| Err(ApiError::new(ErrorCode::InvalidRequest, message));
         if acl.resource.is_empty() {
             return reject("Resource name should not be empty");
@@ -64,19 +61,9 @@ impl CreateAcls {
         if !has_type.is_some_and(|(kind, name)| !kind.is_empty() && !name.is_empty()) {
             return reject("The principal must have the form type:name, such as User:alice");
         }
-        if is_group_or_role(&acl.principal) {
-            check_roles_level(image, "An entry for a group or a role")?;
-        }
         // Kafka stores any host without a slash, also one that matches no client.
         if let (Err(error), true) = (Host::parse(&acl.host), acl.host.contains('/')) {
             return reject(&format!("Invalid CIDR notation: {error}"));
-        }
-        if Host::requires_ranges(&acl.host)
-            && image.feature(RECORD_VERSION) < Some(ADDRESS_RANGES_LEVEL)
-        {
-            let message = "Nodes of the previous release would ignore this host; use single addresses, \
-                       or run `chronik cluster finish-upgrade` first";
-            return Err(ApiError::new(ErrorCode::UnsupportedVersion, message));
         }
         Ok(())
     }
@@ -102,7 +89,6 @@ mod tests {
     use super::*;
     use crate::request::{Request, Response};
     use crate::testing::Cluster;
-    use crate::{FeatureUpdate, UpdateFeatures};
 
     fn acl(resource: &str, principal: &str) -> Acl {
         Acl {
@@ -117,7 +103,7 @@ mod tests {
     }
 
     #[test]
-    fn ranges_must_be_valid_and_known_to_all_nodes() {
+    fn ranges_must_be_valid() {
         let mut cluster = Cluster::new_cluster(&[]);
         let create = |cluster: &mut Cluster| {
             let hosts = ["10.0.0.0/8", "[::1]", "10.0.0.0/33", "::1", "localhost"];
@@ -126,16 +112,8 @@ mod tests {
             let Response::CreateAcls(results) = response else { panic!("{response:?}") };
             results.into_iter().map(|result| result.err().map(|e| e.code)).collect::<Vec<_>>()
         };
-        let (invalid, early) =
-            (Some(ErrorCode::InvalidRequest), Some(ErrorCode::UnsupportedVersion));
+        let invalid = Some(ErrorCode::InvalidRequest);
         assert_eq!(create(&mut cluster), [None, None, invalid, None, None]);
-        let (name, level) = (RECORD_VERSION.to_owned(), ADDRESS_RANGES_LEVEL - 1);
-        let updates = vec![FeatureUpdate { name, level, upgrade_type: 2 }];
-        cluster.commit_request(Request::UpdateFeatures(UpdateFeatures {
-            updates,
-            validate_only: false,
-        }));
-        assert_eq!(create(&mut cluster), [early, early, invalid, None, None]);
     }
 
     #[test]

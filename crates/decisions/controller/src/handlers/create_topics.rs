@@ -22,7 +22,7 @@ use crate::options::Options;
 use crate::placement::Placement;
 use crate::topic_configs::TopicConfigs;
 use crate::topic_name::validate_topic_name;
-use crate::{deletions, schema_topic, tiers};
+use crate::{schema_topic, tiers};
 
 /// Creates topics.
 #[derive(Clone, Debug, Default)]
@@ -166,9 +166,8 @@ pub(super) fn create_topic(
     let configs = configs(topic)?;
     let resolved = topic_configs.resolve(options, update.image(), &configs);
     resolved.check?;
-    check_topic_caching(update.image(), &topic.name, &configs)?;
+    check_topic_caching(&topic.name, &configs)?;
     let resource = ConfigResource::Topic(topic.name.as_str().into());
-    deletions::check_protection_level(update.image(), &resource, &configs)?;
     crate::cross_rack::check_configs(options, update.image(), &resource, &configs)?;
     tiers::check_new_topic(update.image(), &topic.name, &configs)?;
     crate::tables::check_configs(options, update.image(), &topic.name, &configs)?;

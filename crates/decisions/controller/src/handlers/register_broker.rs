@@ -47,10 +47,10 @@ pub struct RegisterBroker {
     /// `write.caching` can lack acknowledged records.
     pub clean_shutdown: bool,
     /// After an unclean shutdown, the topics that have had `write.caching` on this broker since its last registration.
-    /// The setting can have been removed since. Set from [`crate::RECOVERY_LEVEL`] on.
+    /// The setting can have been removed since.
     pub cached_topics: Vec<TopicId>,
     /// Whether, according to its disk, the earlier incarnation had not begun an orderly stop. Set from
-    /// [`crate::RELEASE_15_LEVEL`] on.
+    /// [`crate::CURRENT_LEVEL`] on.
     pub was_running: bool,
 }
 

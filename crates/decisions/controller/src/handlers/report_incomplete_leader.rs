@@ -5,12 +5,11 @@
 //! [`crate::unclean_recovery`] elects the best log.
 
 use chronik_metadata::record::Change;
-use chronik_types::{BrokerEpoch, BrokerId, ErrorCode, LeaderEpoch, TopicPartition};
+use chronik_types::{BrokerEpoch, BrokerId, LeaderEpoch, TopicPartition};
 
 use crate::broker_lifecycle::check_epoch;
 use crate::data_loss;
 use crate::error::ApiError;
-use crate::features::{RELEASE_14_LEVEL, check_level};
 use crate::metadata_update::MetadataUpdate;
 use crate::options::Options;
 use crate::partition_change::{PartitionChangeBuilder, TopicRules};
@@ -36,8 +35,6 @@ pub(super) fn handle(
 ) -> Result<(), ApiError> {
     let image = update.image().clone();
     check_epoch(&image, request.broker_id, request.broker_epoch)?;
-    check_level(&image, RELEASE_14_LEVEL, "The report of an incomplete leader")
-        .map_err(|message| ApiError::new(ErrorCode::UnsupportedVersion, message))?;
 
     let tp = request.tp;
     let Some((topic, partition)) = image.topic(tp.topic_id).zip(image.partition(tp)) else {

@@ -4,10 +4,7 @@ use chronik_metadata::{ELR_FEATURE, MetadataImage};
 use chronik_types::ErrorCode;
 
 use crate::error::ApiError;
-use crate::features::{
-    FEATURES, METADATA_VERSION, MIRRORS_LEVEL, RECORD_VERSION, ROLES_LEVEL, TIER_LEVEL, set_levels,
-};
-use crate::handlers::CONSOLE_SESSIONS_LEVEL;
+use crate::features::{FEATURES, METADATA_VERSION, set_levels};
 use crate::metadata_update::MetadataUpdate;
 use crate::options::Options;
 
@@ -48,13 +45,6 @@ pub(super) fn handle(
     let metadata_version = proposed(METADATA_VERSION);
     for change in &request.updates {
         check_change(update.image(), change, metadata_version)?;
-    }
-    for change in &request.updates {
-        // A lower level has no record for a logout.
-        if change.name == RECORD_VERSION && change.level < CONSOLE_SESSIONS_LEVEL {
-            let removals = update.image().console_sessions().removals();
-            update.push_all(removals);
-        }
     }
     set_levels(options, update, request.updates.iter().map(|change| (&*change.name, change.level)));
     Ok(())
@@ -98,27 +88,6 @@ fn check_change(
         );
         return Err(ApiError::new(ErrorCode::InvalidUpdateVersion, message));
     }
-    if name == RECORD_VERSION && *level < MIRRORS_LEVEL && image.mirrors().next().is_some() {
-        return reject("Mirrors require a higher level. Delete them first.".to_owned());
-    }
-    // The denials of groups and roles would silently end.
-    let ends_roles = name == RECORD_VERSION && *level < ROLES_LEVEL && current >= ROLES_LEVEL;
-    if ends_roles && image.acls().uses_groups_or_roles() {
-        return reject(
-            "Roles, and ACLs for groups or roles, require a higher level. Delete them first."
-                .to_owned(),
-        );
-    }
-    let uses_store = || {
-        image.pointers().next().is_some()
-            || image.catalogs().next().is_some()
-            || *image.tier_state() != Default::default()
-    };
-    if name == RECORD_VERSION && *level < TIER_LEVEL && uses_store() {
-        return reject(
-            "The cluster has used an object store, which requires a higher level.".to_owned(),
-        );
-    }
     if name == ELR_FEATURE && *level > 0 && metadata_version < ELR_NEEDS_METADATA_VERSION {
         return reject(format!(
             "{ELR_FEATURE} could not be set to {level} because it depends on \
@@ -145,7 +114,6 @@ fn unsupported_reason(image: &MetadataImage, name: &str, level: i16) -> Option<S
     image.brokers().find_map(|broker| {
         let supported = broker.features.iter().find(|feature| feature.name == name);
         let (min, max) = supported.map_or((0, 0), |feature| (feature.min, feature.max));
-        // Every broker supports level 0, which disables the feature.
         let is_supported = (min..=max).contains(&level);
         (!is_supported).then(|| format!("Broker {} {}", broker.id, range(min, max)))
     })
@@ -156,7 +124,7 @@ mod tests {
     use chronik_metadata::ConfigResource;
 
     use super::*;
-    use crate::features::initial_features;
+    use crate::features::{PREVIOUS_LEVEL, RECORD_VERSION, initial_features};
     use crate::request::{Request, Response};
     use crate::testing::{Cluster, error_of};
 
@@ -207,6 +175,10 @@ mod tests {
         assert!(error(METADATA_VERSION, 32, 3).contains("Refusing to perform"));
         assert!(error(METADATA_VERSION, 34, 1).contains("only supports versions 7-33"));
         assert_eq!(error(METADATA_VERSION, 33, 1), "ok");
+        for level in [0, PREVIOUS_LEVEL - 1] {
+            assert!(error(RECORD_VERSION, level, 3).contains("only supports versions 13-14"));
+        }
+        assert_eq!(error(RECORD_VERSION, PREVIOUS_LEVEL, 2), "ok");
     }
 
     #[test]

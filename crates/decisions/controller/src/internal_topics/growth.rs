@@ -5,7 +5,7 @@
 //!   replicas, for example before the cluster shrinks.
 //! - No replica is removed or moved, and no topic grows beyond the lowest value in the files of the active brokers.
 
-use chronik_metadata::{ConfigResource, MetadataImage, RECORD_VERSION, RELEASE_15_LEVEL, Topic};
+use chronik_metadata::{ConfigResource, MetadataImage, Topic};
 use chronik_types::MinIsr;
 use chronik_types::internal_topics::{
     AUDIT, CONSUMER_OFFSETS, HISTORY, SCHEMAS, SHARE_GROUP_STATE, TRANSACTION_STATE,
@@ -55,7 +55,7 @@ impl Target {
 /// Starts the reassignments that are due, and notes the targets that are reached.
 pub(crate) fn add_replicas(options: &Options, files: &ReportedFiles, update: &mut MetadataUpdate) {
     let image = update.image().clone();
-    if image.feature(RECORD_VERSION) < Some(RELEASE_15_LEVEL) {
+    if !image.has_current_level() {
         return;
     }
     let Some(files) = files.of_active(&image) else { return };

@@ -50,12 +50,9 @@ fn run(
         mirror: None,
     };
     let rules = TopicRules {
-        min_isr_rule: MinIsrRule::WithoutAddingReplicas,
         min_insync_replicas: MinIsr::Set(2),
         unclean_election: scenario.unclean,
         elr: scenario.elr_on,
-        compares_logs: false,
-        records_unclean_epoch: false,
         records_loss: false,
     };
     let alive = |replica: BrokerId| scenario.alive.contains(&replica.0);
@@ -119,10 +116,12 @@ fn the_last_in_sync_replica_stays_in_the_set_and_leads_again() {
 
 #[test]
 fn an_unclean_election_marks_the_partition_as_recovering() {
-    let lost = Scenario { isr: &[1], alive: &[2, 3], unclean: true, ..PLAIN };
-    assert_eq!(after_broker_failure(&lost, 1), "leader 2 isr [2] new epoch recovering");
-    let clean = Scenario { isr: &[1, 3], alive: &[2, 3], unclean: true, ..PLAIN };
-    assert_eq!(after_broker_failure(&clean, 1), "leader 3 isr [3] new epoch");
+    let elect =
+        |scenario| run(&scenario, |change| change.without(BrokerId(1)).election(Election::Unclean));
+    let lost = Scenario { isr: &[1], alive: &[2, 3], ..PLAIN };
+    assert_eq!(elect(lost), "leader 2 isr [2] new epoch recovering");
+    let clean = Scenario { isr: &[1, 3], alive: &[2, 3], ..PLAIN };
+    assert_eq!(elect(clean), "leader 3 isr [3] new epoch");
 }
 
 #[test]
@@ -152,10 +151,10 @@ fn a_replica_that_lost_its_disk_is_no_longer_eligible() {
 }
 
 #[test]
-fn the_last_leader_is_elected_when_no_replica_is_eligible() {
+fn the_last_leader_waits_for_the_comparison_when_no_replica_is_eligible() {
     let back =
         Scenario { isr: &[], elr: &[], last_known: &[3], leader: NONE, alive: &[1, 3], ..ELR };
-    assert_eq!(after_broker_return(&back), "leader 3 isr [3] new epoch recovering");
+    assert_eq!(after_broker_return(&back), "nothing");
 }
 
 #[test]

@@ -3,7 +3,7 @@ use chronik_types::TopicId;
 use super::*;
 use crate::handlers::{
     AlterConfigs, CreatableTopic, CreatePartitions, CreatePartitionsTopic, DeleteTopics,
-    FeatureUpdate, NamedValues, ResourceName, TopicReference, UpdateFeatures,
+    NamedValues, ResourceName, TopicReference,
 };
 use crate::request::Request;
 use crate::testing::{Cluster, topic};
@@ -65,19 +65,4 @@ fn a_managed_topic_is_protected_until_it_is_given_back() {
 
     assert!(replace(cluster, SCHEMAS, &[(SCHEMA_REGISTRY_MANAGED, "false")]).contains("Ok(())"));
     assert!(delete(cluster).contains("Ok(())"));
-}
-
-#[test]
-fn the_keys_for_schemas_require_their_feature_level() {
-    let cluster = &mut Cluster::new_cluster(&[]);
-    let validation = ("confluent.value.schema.validation", "true");
-    assert_eq!(create(cluster, "t", 1, &[validation]), "Ok(())");
-    let name = RECORD_VERSION.to_owned();
-    let level = SCHEMAS_LEVEL - 1;
-    let updates = vec![FeatureUpdate { name, level, upgrade_type: 2 }];
-    cluster
-        .commit_request(Request::UpdateFeatures(UpdateFeatures { updates, validate_only: false }));
-    let payload = ("schema.validation.payload", "true");
-    assert!(replace(cluster, "t", &[validation, payload]).contains("finish-upgrade"));
-    assert!(replace(cluster, "t", &[validation, ("retention.ms", "5")]).contains("Ok(())"));
 }

@@ -159,17 +159,6 @@ fn the_key_ends_the_exclusion_but_not_the_report() {
 }
 
 #[test]
-fn nothing_is_recorded_before_the_upgrade_is_finished() {
-    let features = vec![(RECORD_VERSION.to_owned(), MAINTENANCE_LEVEL - 1)];
-    let mut cluster = Cluster::with_features(&[], features);
-    for broker in 1..=3 {
-        cluster.start(broker, None);
-    }
-    report(&mut cluster, 10, ONE_SLOW);
-    assert_eq!(speed(&cluster, 1), DiskSpeed::Normal);
-}
-
-#[test]
 fn a_slow_broker_stays_where_all_other_copies_are_in_one_rack() {
     let mut cluster = Cluster::new_cluster_of(4);
     for (broker, rack) in [(1, "b"), (2, "a"), (3, "a"), (4, "b")] {

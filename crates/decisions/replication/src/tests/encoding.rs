@@ -134,7 +134,7 @@ fn every_kind_of_message_matches_its_golden_file() {
         let (_, head) = sample.unwrap_or_else(|| panic!("{name} has no sample"));
         let bytes = [&kind.to_be_bytes()[..], head].concat();
         let version = match *kind >= MessageKind::ThrottleRequest as u16 {
-            true => THROTTLE_CREDIT_VERSION,
+            true => 14,
             false => 1,
         };
         chronik_golden::check(&format!("messages/replication-{version}"), name, &bytes);

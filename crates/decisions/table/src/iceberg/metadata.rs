@@ -29,8 +29,6 @@ const COLUMNS: &str = "chronik.columns";
 const DATED_BACK_MS: i64 = 5_000;
 /// Each commit writes the list of all snapshots. This is a day of the commits that queries can cause, with their merges.
 pub const SNAPSHOTS_MAX: usize = 20_000;
-/// Format 1 has no compression.
-const FORMAT_1_SNAPSHOTS_MAX: usize = 100;
 const EARLIER_FILES_MAX: usize = 100;
 /// A larger file is compressed.
 const PLAIN_BYTES_MAX: usize = 256 << 10;
@@ -221,18 +219,13 @@ impl Metadata {
     /// The name and the content of its file.
     pub(super) fn write(&self, namer: &mut Namer) -> Result<(String, Bytes)> {
         let mut bytes = serde_json::to_vec(self)?;
-        let file_type = match namer.format {
-            TableFormat::V1 => FileType::UnnumberedMetadata,
-            TableFormat::V2 if bytes.len() <= PLAIN_BYTES_MAX => FileType::Metadata,
-            TableFormat::V2 => {
-                let mut encoder = GzEncoder::new(Vec::new(), Compression::new(3));
-                bytes = encoder
-                    .write_all(&bytes)
-                    .and_then(|()| encoder.finish())
-                    .map_err(serde_json::Error::io)?;
-                FileType::CompressedMetadata
-            }
-        };
+        let mut file_type = FileType::Metadata;
+        if bytes.len() > PLAIN_BYTES_MAX {
+            let mut encoder = GzEncoder::new(Vec::new(), Compression::new(3));
+            let compressed = encoder.write_all(&bytes).and_then(|()| encoder.finish());
+            bytes = compressed.map_err(serde_json::Error::io)?;
+            file_type = FileType::CompressedMetadata;
+        }
         Ok((namer.next(file_type, chronik_types::crc32c(&bytes), 0), bytes.into()))
     }
 
@@ -333,8 +326,8 @@ impl Metadata {
 
     /// Begins the next metadata file.
     pub(super) fn advance(&mut self, namer: &Namer, now_ms: i64) {
-        if namer.format == TableFormat::V2 && self.format_since().is_none() {
-            self.properties.insert(FORMAT.to_owned(), (namer.format as u32).to_string());
+        if self.format_since().is_none() {
+            self.properties.insert(FORMAT.to_owned(), (TableFormat::V2 as u32).to_string());
             self.properties.insert(FORMAT_SINCE.to_owned(), namer.generation().to_string());
         }
 
@@ -392,9 +385,7 @@ impl Metadata {
             .iter()
             .skip(1)
             .take_while(|next| now_ms - next.timestamp_ms - DATED_BACK_MS > history_ms);
-        let limit =
-            if self.format_since().is_some() { SNAPSHOTS_MAX } else { FORMAT_1_SNAPSHOTS_MAX };
-        replaced.count().max(self.snapshots.len().saturating_sub(limit))
+        replaced.count().max(self.snapshots.len().saturating_sub(SNAPSHOTS_MAX))
     }
 
     /// The length of the history, if [`SNAPSHOTS_MAX`] shortens it.

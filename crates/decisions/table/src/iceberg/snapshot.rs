@@ -6,9 +6,9 @@ use std::sync::Arc;
 use bytes::Bytes;
 
 use super::{Changes, Content, DataFile, Manifest, State, manifest};
+use crate::Result;
 use crate::names::{FileType, Namer};
 use crate::partitions::Partition;
-use crate::{Result, TableFormat};
 
 /// This many manifests of one size class are merged.
 const MERGED_AT_ONCE: usize = 8;
@@ -51,8 +51,7 @@ impl State {
         // A Spark stream counts the entries of the new manifests, and stops at the number of added files. So those come first.
         let live =
             in_manifests(&added).chain(in_manifests(&kept)).map(|entries| (entries, Vec::new()));
-        // Release 0.11.0 would take the entry of a removed file for a live one.
-        let lists_removed = namer.format >= TableFormat::V2 && !changes.is_erasure;
+        let lists_removed = !changes.is_erasure;
         // The value of a partition can be that of a person too, so it is named only while another file has it.
         let untouched = self.manifests.iter().flat_map(|manifest| &manifest.entries);
         let in_use: BTreeSet<_> =

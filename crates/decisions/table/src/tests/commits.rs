@@ -147,22 +147,17 @@ fn a_long_history_is_compressed() {
 }
 
 #[test]
-fn an_update_reads_one_block_of_each_file_also_after_an_upgrade() {
-    let mut table = Table { format: TableFormat::V1, ..Table::new(TableMode::Latest) };
+fn an_update_reads_one_block_of_each_file() {
+    let mut table = Table::new(TableMode::Latest);
     let keys: Vec<_> = (0..20_000_u32).map(u32::to_be_bytes).collect();
     let records: Vec<_> = keys
         .iter()
         .map(|key| Record { key: Some(key), value: Some(b"1"), ..Record::default() })
         .collect();
     table.round(&records, None);
-    assert_eq!(names::format_of(&table.pointer), Some(TableFormat::V1));
-
-    table.format = TableFormat::V2;
-    table.round(&[], None);
-    table.maintain(-1, false);
-    assert_eq!(table.pointer.files, 2);
+    let files = table.pointer.files;
     table.round(&records[17_000..17_001], None);
-    assert_eq!((table.searched_bytes, table.pointer.rows), (2 * 4096, 20_000));
+    assert_eq!((table.searched_bytes, table.pointer.rows), (files * 4096, 20_000));
 }
 
 #[test]

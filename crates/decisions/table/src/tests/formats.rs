@@ -144,12 +144,12 @@ fn a_split_inside_a_list_counts_each_row_once() {
 }
 
 #[test]
-fn the_upgrade_finds_numbers_as_text_without_a_new_record() {
+fn the_migration_finds_numbers_as_text_without_a_new_record() {
     let latest =
         Schema::parse(Format::Json, r#"{"properties":{"n":{},"any":{}}}"#, &[], Checks::New).ok();
-    let mut table = Table { format: TableFormat::V1, latest, ..with_format("auto") };
+    let mut table = Table { latest, ..with_format("auto") };
     table.add(&[r#"{"n":9.5,"any":1}"#, r#"{"n":100,"any":[]}"#]);
-    table.format = TableFormat::V2;
+    table.name_as_format_1();
     table.commit(table.state(), Changes::default(), table.namer());
     assert_eq!(table.fallbacks(), ["n 2"]);
 }

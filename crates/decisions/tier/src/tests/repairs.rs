@@ -122,7 +122,7 @@ fn a_list_without_records_leads_to_all_objects_and_uploads_continue_after_it() {
     let named =
         TierObject { cluster_id: CLUSTER.into(), generation: 4, random: 99, ..Default::default() };
     let (list, trailer, chunks) =
-        ObjectBuilder::new(9).finish(named, Vec::new(), entries, Some(Vec::new()));
+        ObjectBuilder::new(9).finish(named, Vec::new(), entries, Vec::new());
     chronik_golden::check("tier/object-2", "list", &chunks.concat());
     assert_eq!(Trailer::read(&list, &chunks.concat()).as_ref(), Ok(&trailer));
     tier.objects.insert(99, (list, trailer, chunks.concat().into()));
@@ -157,8 +157,7 @@ fn a_trailer_has_the_transactions_whose_markers_follow() {
         |producer_id, last, is_aborted| OpenTransaction { producer_id, epoch: 7, last, is_aborted };
     let before = vec![open(4, -2, false), open(5, -1, true)];
     let aborted = vec![Aborted { producer_id: 2, first: 1, last: 9 }];
-    let (_, trailer, chunks) =
-        builder.finish(TierObject::default(), aborted, Vec::new(), Some(before));
+    let (_, trailer, chunks) = builder.finish(TierObject::default(), aborted, Vec::new(), before);
     assert_eq!(trailer.open, [open(1, 0, false), open(2, 1, true), open(5, -1, true)]);
     chronik_golden::check("tier/object-2", "transactions", &chunks.concat());
 }

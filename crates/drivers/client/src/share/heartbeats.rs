@@ -68,11 +68,6 @@ impl Heartbeats {
         self.assignment.borrow().clone()
     }
 
-    /// Whether a lasting error has ended the heartbeats.
-    pub fn has_ended(&self) -> bool {
-        self.assignment.has_changed().is_err()
-    }
-
     /// Waits for a new assignment.
     pub async fn changed(&mut self) -> Result<(), Error> {
         if self.assignment.changed().await.is_ok() {

@@ -69,11 +69,6 @@ impl Session {
         }
     }
 
-    /// Lets the connection of an ended session close.
-    pub fn forget_connection(&mut self) {
-        self.connection = None;
-    }
-
     pub fn has_acknowledgements(&self) -> bool {
         self.acknowledgements.partitions().next().is_some()
     }
@@ -118,10 +113,6 @@ pub(super) struct Demand {
     pub options: ShareOptions,
     /// The time for which the broker waits for records.
     pub wait: Duration,
-    /// Size limit of the response, except for a single larger batch.
-    pub bytes_max: i32,
-    /// Whether a group without `share.auto.offset.reset` begins at the first record.
-    pub defaults_to_earliest: bool,
 }
 
 /// A request of a session.
@@ -158,12 +149,6 @@ pub(super) struct Exchanged {
     pub failed: Vec<PartitionKey>,
     /// The reason why a partition or the session has failed.
     pub error: Option<Error>,
-}
-
-impl Exchanged {
-    pub fn failed(error: Error) -> Self {
-        Self { error: Some(error), ..Self::default() }
-    }
 }
 
 impl Exchange {
@@ -250,7 +235,7 @@ impl Exchange {
         demand: Demand,
         result: &mut Exchanged,
     ) -> Result<(), Error> {
-        let Demand { options, wait, bytes_max, defaults_to_earliest } = demand;
+        let Demand { options, wait } = demand;
         let version = connection.version::<ShareFetchRequest<'_>>(i16::MAX);
         let keys = self.added.iter().copied().chain(self.acknowledgements.partitions());
         let topics = by_topic(keys, |key| ShareFetchPartition {
@@ -268,14 +253,13 @@ impl Exchange {
             share_session_epoch: self.epoch,
             max_wait_ms: wait.as_millis() as i32,
             min_bytes: 1,
-            max_bytes: bytes_max,
+            max_bytes: super::RESPONSE_BYTES,
             max_records: options.max_records,
             batch_size: options.max_records,
             share_acquire_mode: i8::from(options.is_exact && version >= Some(RENEW_FROM)),
             is_renew_ack: false,
             topics: topics.collect(),
             forgotten_topics_data: removed.collect(),
-            defaults_to_earliest,
         };
 
         let reply = connection.call_up_to(i16::MAX, &request, wait).await?;

@@ -68,14 +68,3 @@ chronik_core::messages! {
     struct WriteMarkers { 1 = markers, 2 = timeout_ms }
     struct WrittenMarkers { 1 = results }
 }
-
-chronik_core::layouts! {
-    struct AddPartitions { transactional_id, producer_id, producer_epoch, protocol, partitions }
-    struct AddedPartitions { coordinator_epoch, results }
-    struct TransactionMarker {
-        topic_id, partition, leader_epoch, producer_id, producer_epoch, is_commit, protocol,
-        coordinator_epoch, prepare_offset,
-    }
-    struct WriteMarkers { markers, timeout_ms }
-    struct WrittenMarkers { results }
-}

@@ -14,7 +14,7 @@ use chronik_peer::{CallError, Channel, Message};
 use chronik_types::{BrokerId, Monotonic};
 use parking_lot::Mutex;
 
-use crate::control::{self, Content, kind};
+use crate::control::{self, Protobuf, kind};
 use crate::{Core, mutations};
 
 /// The calls that can take a detour.
@@ -64,7 +64,7 @@ impl Core {
     pub async fn call(
         &self,
         to: BrokerId,
-        (kind, content): (u16, &(impl Content + Sync)),
+        (kind, content): (u16, &(impl Protobuf + Sync)),
         payload: Option<Bytes>,
         deadline: Monotonic,
     ) -> Result<Message, CallError> {
@@ -97,10 +97,10 @@ impl Core {
     }
 
     /// As [`Core::call`], without payloads. Returns the content of a response of the kind `response`.
-    pub async fn ask<T: Content>(
+    pub async fn ask<T: Protobuf>(
         &self,
         to: BrokerId,
-        request: (u16, &(impl Content + Sync)),
+        request: (u16, &(impl Protobuf + Sync)),
         response: u16,
         deadline: Monotonic,
     ) -> Result<T, CallError> {
@@ -118,7 +118,6 @@ impl Core {
     fn way_to(&self, to: BrokerId) -> Option<BrokerId> {
         let controller = self.metadata.leadership().leader?;
         let is_possible = ![to, self.options.node_id].contains(&controller)
-            && self.has_recovery_level()
             && self.committed.borrow().image.is_active(to)
             && !mutations::take_no_detours();
         is_possible.then_some(controller)

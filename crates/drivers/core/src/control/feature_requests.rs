@@ -55,13 +55,6 @@ impl<T: 'static> RegisteredVariants<T> {
         Err(DecodeError)
     }
 
-    /// Protocol version 1 has none of these variants. It gets only the tag, which each receiver rejects.
-    pub(super) fn put_in_version_1(&self, value: &T, out: &mut Vec<u8>) {
-        if let Some(variant) = self.variant_of(value) {
-            out.push(variant.tag);
-        }
-    }
-
     fn variant_of(&self, value: &T) -> Option<&'static Variant<T>> {
         let variant = self.all().iter().find(|variant| (variant.matches)(value));
         debug_assert!(variant.is_some(), "a controller request or response has no tag");

@@ -213,9 +213,6 @@ pub async fn best_replicas(
     named: Option<&[(String, Vec<i32>)]>,
 ) -> Vec<BestReplica> {
     let image = core.image();
-    if !rules::is_enabled(&image) {
-        return Vec::new();
-    }
 
     let mut partitions = requested(&image, named);
     partitions.retain(|tp| image.partition(*tp).is_some_and(|state| !state.has_leader()));

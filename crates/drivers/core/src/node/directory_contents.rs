@@ -9,7 +9,6 @@ use std::path::Path;
 use std::sync::Arc;
 use std::time::Duration;
 
-use chronik_controller::{CORDON_LEVEL, RECORD_VERSION};
 use chronik_env::Disk;
 use chronik_types::{Backoff, DirectoryId};
 
@@ -96,10 +95,6 @@ fn record(core: &Core, is_final: bool) -> io::Result<()> {
     let dirs = &core.options.log_dirs;
     let [primary, _, ..] = dirs.as_slice() else { return Ok(()) };
     let Some(own) = image.broker(core.options.node_id) else { return Ok(()) };
-    // An earlier release would leave the file outdated.
-    if image.feature(RECORD_VERSION) < Some(CORDON_LEVEL) {
-        return Ok(());
-    }
 
     let mut by_dir: BTreeMap<_, Vec<String>> = BTreeMap::new();
     for tp in core.storage.written_logs() {

@@ -14,7 +14,7 @@ use std::time::Duration;
 
 use chronik_controller::{AlterOfflineReplicas, ApiError, Request, Response};
 use chronik_log::{Volume, VolumeHealth};
-use chronik_metadata::{MetadataImage, MinIsrRule};
+use chronik_metadata::{MetadataImage, min_isr};
 use chronik_types::{Backoff, BrokerEpoch, BrokerId, Monotonic, TopicPartition};
 
 use crate::Core;
@@ -132,7 +132,7 @@ fn offline(core: &Core, image: &MetadataImage, hands_over: bool) -> BTreeSet<Top
     let is_spare = |tp: &TopicPartition| {
         image.topic(tp.topic_id).zip(image.partition(*tp)).is_some_and(|(topic, state)| {
             let configured = core.partitions.settings_of(image, topic).min_isr;
-            let needed = MinIsrRule::of(image).minimum(configured, state);
+            let needed = min_isr::minimum(configured, state);
             state.isr.iter().filter(|member| **member != me).count() >= needed
         })
     };

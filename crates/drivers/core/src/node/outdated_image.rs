@@ -118,7 +118,6 @@ pub async fn run(core: Arc<Core>) {
         let age = core.now().since(answered_at);
         let is_behind = age > APPLY_TIME && core.committed.borrow().end() < controller_end;
         if (is_behind || age > 2 * interval || core.is_outdated())
-            && core.has_recovery_level()
             && !mutations::lead_with_outdated_image()
         {
             let members = core.metadata.members().into_iter().map(|member| member.node_id);

@@ -12,8 +12,6 @@ use chronik_raft::MetadataNode;
 use chronik_types::{BrokerId, ErrorCode};
 use futures_util::future::join_all;
 
-use crate::control::version_1;
-
 /// Time limit for the response of a node.
 const TIMEOUT: Duration = Duration::from_secs(2);
 /// The same at the start, which an unreachable voter must not delay for long.
@@ -73,10 +71,7 @@ pub async fn of_all(env: &Env, metadata: &MetadataNode, peers: &Peers) -> Vec<No
         let node = member.node_id;
         let running = match addresses.get(&node) {
             _ if node == peers.node_id() => Some(own()),
-            Some(address) => {
-                let release = peers.release_of(node, address, deadline).await.ok();
-                release.map(|release| release.unwrap_or_else(version_1::release))
-            }
+            Some(address) => peers.release_of(node, address, deadline).await.ok(),
             None => None,
         };
         let (version, features) = match (running, image.broker(node)) {
@@ -141,20 +136,20 @@ fn supports(features: &[FeatureLevels], update: &FeatureUpdate) -> bool {
 
 #[cfg(test)]
 mod tests {
-    use chronik_controller::{JOURNAL_2_LEVEL, RECORD_VERSION};
+    use chronik_controller::{CURRENT_LEVEL, PREVIOUS_LEVEL, RECORD_VERSION};
 
     use super::*;
 
     #[test]
     fn a_level_needs_the_support_of_every_node() {
         let name = RECORD_VERSION.to_owned();
-        let update = FeatureUpdate { name, level: JOURNAL_2_LEVEL, upgrade_type: 1 };
+        let update = FeatureUpdate { name, level: CURRENT_LEVEL, upgrade_type: 1 };
         let check = |version: Option<&str>, features| {
             let node =
                 NodeRelease { node: BrokerId(4), version: version.map(Into::into), features };
             check_nodes(&[node], &update).map_err(|error| error.to_string())
         };
-        let old = || version_1::release().features;
+        let old = || vec![levels(RECORD_VERSION, 0, PREVIOUS_LEVEL)];
         assert_eq!(check(Some("0.2.0"), own().features), Ok(()));
         assert_eq!(check(None, own().features), Ok(()));
         assert!(check(Some("0.1.0"), old()).unwrap_err().contains("Node 4 runs version 0.1.0"));

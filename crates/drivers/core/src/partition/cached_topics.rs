@@ -1,8 +1,7 @@
 //! The topics that have had `write.caching` on this node since its registration, in the file `cached-topics` of the
 //! primary directory. After a crash the controller must know them, also if the setting has been removed meanwhile.
 //!
-//! **Invariant:** from [`RECOVERY_LEVEL`](chronik_controller::RECOVERY_LEVEL) on, the setting has its effect only
-//! when the topic is in the file.
+//! **Invariant:** the setting has its effect only when the topic is in the file.
 
 use std::collections::BTreeSet;
 use std::io;

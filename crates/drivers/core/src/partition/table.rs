@@ -15,7 +15,7 @@ use std::sync::Arc;
 
 use chronik_journal::WriteClass;
 use chronik_log::{Log, LogError, LogListener, Storage};
-use chronik_metadata::{MetadataImage, MinIsrRule, SlowReplicas, Topic};
+use chronik_metadata::{MetadataImage, SlowReplicas, Topic};
 use chronik_raft::CommittedImage;
 use chronik_types::internal_topics::is_internal_log;
 use chronik_types::{BrokerId, ErrorCode, LeaderEpoch, TopicId, TopicPartition};
@@ -381,12 +381,11 @@ impl Partitions {
         let state = topic.partitions.get(tp.partition)?;
         let role = Role::of(state, self.node_id)?;
         let mode = self.mode_of(&committed.image, topic, tp);
-        let min_isr_rule = MinIsrRule::of(&committed.image);
         let mut slow_replicas = SlowReplicas::of(&committed.image, state);
         if crate::mutations::acknowledge_alone_during_exclusion() {
             slow_replicas.min_isr = 1;
         }
-        Some((CommittedState { state: state.clone(), mode, min_isr_rule, slow_replicas }, role))
+        Some((CommittedState { state: state.clone(), mode, slow_replicas }, role))
     }
 
     /// The mode of a partition, which need not be open.

@@ -6,7 +6,7 @@ use std::time::Duration;
 
 use chronik_config_keys as keys;
 use chronik_config_keys::{ConfigMap, Layers, TopicConfig};
-use chronik_controller::{check_recovery_level, is_internal};
+use chronik_controller::is_internal;
 use chronik_log::{LogConfig, WriteCaching};
 use chronik_metadata::{ConfigResource, DefaultMinIsr, MetadataImage, Topic};
 use chronik_protocol::batch::TimestampType;
@@ -199,10 +199,7 @@ impl SettingsSource {
             _ if config.syncs_each_record() => false,
             // Records of internal topics and schemas are never acknowledged before they are durable.
             _ if internal || config.schema_registry_managed => false,
-            _ if check_recovery_level(image, "").is_ok() => self.cached_topics.request(topic.id),
-            keys::WriteCaching::Leader => true,
-            // The value is from this node's file. An older controller would not know that a crash loses records.
-            keys::WriteCaching::All => false,
+            _ => self.cached_topics.request(topic.id),
         };
         if !may_cache {
             config.write_caching = keys::WriteCaching::Off;

@@ -6,8 +6,7 @@ use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use chronik_controller::{
-    ApiError, Declaration, MirrorChange, Response, check_mirror_name, check_mirrors_level,
-    check_unprotected,
+    ApiError, Declaration, MirrorChange, Response, check_mirror_name, check_unprotected,
 };
 use chronik_core::audit;
 use chronik_core::controller::client::split_by_weight;
@@ -72,7 +71,6 @@ pub fn alter<'a>(
 ) -> BoxFuture<'a, Outcome> {
     Box::pin(async move {
         let image = mirrors.core.image();
-        check_mirrors_level(&image)?;
         if request.action == AlterMirrorRequest::CREATE {
             return create(mirrors, caller, request, &image).await;
         }

@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use chronik_client::{Client, Options, Topics};
 use chronik_config::NodeAuthentication;
-use chronik_controller::{ApiError, MirrorChange, check_recovery_level};
+use chronik_controller::{ApiError, MirrorChange};
 use chronik_core::Core;
 use chronik_metadata::record;
 use chronik_mirror::{Cause, CauseKind, Selection};
@@ -141,9 +141,6 @@ async fn apply_source(
             Ok(())
         };
     };
-    if !source.token_url.is_empty() || !source.aws_region.is_empty() {
-        check_recovery_level(&core.image(), "A login whose tokens are renewed").map_err(invalid)?;
-    }
 
     let stored = AlterMirrorRequest { source: Some(source.clone()), ..Default::default() };
     let content = encode_versioned(&stored, 0).map_err(|error| invalid(error.to_string()))?;

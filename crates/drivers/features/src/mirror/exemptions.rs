@@ -1,13 +1,13 @@
 //! Takeover of the rights that release 0.12.0 has kept for the users that it took for moved.
 //!
 //! That release stored nothing about them. It copied all other changes within seconds, so they are the differences that
-//! the first listing of this release finds. They are stored as soon as the upgrade is finished.
+//! the first listing of this release finds.
 //!
 //! **Invariant:** an exemption ends when both clusters agree about its right.
 
 use std::collections::BTreeSet;
 
-use chronik_controller::{ExemptionMarks, MirrorChange, check_moves_level};
+use chronik_controller::{ExemptionMarks, MirrorChange};
 use chronik_core::controller::client::split_by_weight;
 use chronik_metadata::{MetadataImage, Mirror};
 use chronik_mirror::{Cause, CauseKind, Exemptions};
@@ -61,15 +61,9 @@ impl Takeover {
         remove_ended(&mut found, &image, acls, listed_roles);
         self.found = Some(found.clone());
 
-        if check_moves_level(&image).is_ok() {
-            store(ctx, &found, true).await?;
-            let last = MirrorChange::Exempt(ExemptionMarks {
-                acls: Vec::new(),
-                members: Vec::new(),
-                is_last: true,
-            });
-            ctx.send(last).await?;
-        }
+        store(ctx, &found, true).await?;
+        let last = ExemptionMarks { acls: Vec::new(), members: Vec::new(), is_last: true };
+        ctx.send(MirrorChange::Exempt(last)).await?;
         Ok(found)
     }
 }
@@ -129,8 +123,8 @@ async fn keep_rights_of_topics(
     mirror: &Mirror,
     exemptions: &Exemptions,
 ) -> Result<(), Cause> {
-    // Until the upgrade is finished, each restart repeats the takeover, and would keep the grants that are new since the
-    // last one. No record can mark it as done yet, but its result does: a local entry for the topic.
+    // A restart can repeat the takeover, and would keep the grants that are new since the first attempt. The result of
+    // that attempt is a local entry for the topic.
     let mut topics = local_rights::declarations(image, mirror).topics;
     for acl in image.acls().iter().filter(|acl| !mirror.acls.contains(acl)) {
         if acl.resource_type == ResourceType::Topic && acl.pattern_type == PatternType::Literal {

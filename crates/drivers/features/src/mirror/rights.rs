@@ -4,7 +4,7 @@ use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use chronik_client::{Client, Rejection};
-use chronik_controller::{MirrorChange, Refusals, check_roles_level};
+use chronik_controller::{MirrorChange, Refusals};
 use chronik_core::Core;
 use chronik_core::controller::client::split_by_weight;
 use chronik_metadata::{MetadataImage, Mirror};
@@ -12,9 +12,7 @@ use chronik_mirror::{
     Cause, CauseKind, Declarations, MovedPrincipals, is_write_fence, matching_names,
 };
 use chronik_protocol::messages::DescribeAclsRequest;
-use chronik_security::acl::{
-    Acl, Operation, PatternType, Permission, ResourceType, is_group_or_role,
-};
+use chronik_security::acl::{Acl, Operation, PatternType, Permission, ResourceType};
 use chronik_types::ErrorCode;
 
 use super::exemptions::Takeover;
@@ -155,13 +153,7 @@ async fn copy_acls(
     let mut refusals = send_acls(ctx, restricting).await?;
 
     // No grant is copied while a denial that the source applies to a group or a role can be missing here.
-    let needs_level = listed_roles?.is_some_and(|roles| {
-        !roles.is_empty() || listed.iter().any(|acl| is_group_or_role(&acl.principal))
-    });
-    if needs_level && let Err(error) = check_roles_level(&image, "A source with groups or roles") {
-        refusals.push(("roles and new grants".to_owned(), error));
-        return Ok(refusals);
-    }
+    listed_roles?;
 
     // The roles were listed after the entries. The source can have added a denial in between, and then the member that
     // it limits. The next round has both.

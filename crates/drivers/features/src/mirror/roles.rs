@@ -5,7 +5,7 @@
 use std::collections::BTreeSet;
 
 use chronik_client::{Client, Rejection};
-use chronik_controller::{MirrorChange, RECORD_VERSION, ROLES_LEVEL, Refusals};
+use chronik_controller::{MirrorChange, RECORD_VERSION, Refusals};
 use chronik_core::controller::client::split_by_weight;
 use chronik_metadata::Mirror;
 use chronik_mirror::{Cause, CauseKind, Declarations};
@@ -23,6 +23,9 @@ pub(super) struct Difference {
     /// The changes that are not copied.
     pub notices: Vec<Cause>,
 }
+
+/// The level from which a source knows roles. A mirror can copy a cluster of any release.
+const SOURCE_ROLES_LEVEL: i16 = 11;
 
 /// The roles of the source; `None` if it cannot have any.
 pub(super) async fn list(client: &Client) -> Result<Option<Roles>, Cause> {
@@ -61,7 +64,7 @@ async fn has_roles_level(client: &Client) -> Result<bool, Cause> {
         .map_err(|rejection| rejected("list the features", rejection))?;
 
     let feature = response.finalized_features.iter().find(|feature| feature.name == RECORD_VERSION);
-    Ok(feature.is_some_and(|feature| feature.max_version_level >= ROLES_LEVEL))
+    Ok(feature.is_some_and(|feature| feature.max_version_level >= SOURCE_ROLES_LEVEL))
 }
 
 /// Only what the mirror has copied is removed.

@@ -61,5 +61,3 @@ chronik_core::messages! {
         8 = dead_letter_error,
     }
 }
-
-chronik_core::later_versions!(QueueReport);

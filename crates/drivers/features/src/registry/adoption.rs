@@ -6,7 +6,7 @@ use std::time::Duration;
 use chronik_config_keys::{ConfigMap, SCHEMA_FIRST_ID, SCHEMA_REGISTRY_MANAGED};
 use chronik_controller::{
     ConfigChange, IncrementalAlterConfigs, Request, ResourceName, Response as ControllerResponse,
-    check_schemas_level, is_managed,
+    is_managed,
 };
 use chronik_core::audit::Outcome;
 use chronik_core::controller::forwarding::AuthorizedRequest;
@@ -71,7 +71,6 @@ pub(crate) async fn adopt(
     let refuse = |reason: String| Error::new(code::NOT_PERMITTED, reason);
     let end = tokio::time::timeout(TIMEOUT, log_end(registry)).await;
     let image = registry.core.image();
-    check_schemas_level(&image, "Adoption").map_err(refuse)?;
     let end = end.map_err(|_| not_current(registry))?;
     let (Some(end), Some(topic)) = (end, image.topic_named(SCHEMAS)) else {
         return Err(refuse(format!(
@@ -112,7 +111,7 @@ pub(crate) async fn adopt(
         let mut changes = MANAGED.map(|(key, value)| (key, value.to_owned())).to_vec();
         // After a failover, the source can have assigned IDs that the copy lacks.
         let is_failover = topic.mirror.as_ref().is_some_and(|mirror| mirror.record.is_failover);
-        if is_failover && registry.core.has_recovery_level() {
+        if is_failover {
             let first = replayed.image.first_unused_id(first_id_after_loss(&topic.configs));
             changes.push((SCHEMA_FIRST_ID, first.to_string()));
         }

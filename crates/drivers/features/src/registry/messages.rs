@@ -4,9 +4,8 @@ use std::sync::atomic::Ordering;
 use std::time::Duration;
 
 use bytes::Bytes;
-use chronik_controller::{RECORD_VERSION, SCHEMAS_LEVEL};
 use chronik_core::control::{self, kind};
-use chronik_metadata::{FeatureRange, MetadataImage};
+use chronik_metadata::MetadataImage;
 use chronik_peer::Message;
 use chronik_types::internal_topics::SCHEMAS;
 use chronik_types::{BrokerId, ErrorCode, LeaderEpoch, Offset, TopicId};
@@ -81,11 +80,7 @@ impl Source {
     pub fn of(image: &MetadataImage) -> Option<Self> {
         let topic = image.topic_named(SCHEMAS)?;
         let state = topic.partitions.get(0)?;
-        let has_registry =
-            |feature: &FeatureRange| feature.name == RECORD_VERSION && feature.max >= SCHEMAS_LEVEL;
-        let leader =
-            image.broker(state.leader).filter(|broker| broker.features.iter().any(has_registry));
-        let leader = leader.map(|leader| leader.id);
+        let leader = image.broker(state.leader).map(|leader| leader.id);
         Some(Self { topic_id: topic.id, leader, leader_epoch: state.leader_epoch })
     }
 
@@ -144,5 +139,3 @@ chronik_core::messages! {
         7 = purged_end,
     }
 }
-
-chronik_core::later_versions!(LogPrefix, ReadSchemas, SchemaBatches);

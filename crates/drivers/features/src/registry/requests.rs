@@ -4,7 +4,7 @@ use std::net::IpAddr;
 use std::sync::Arc;
 
 use chronik_config_keys::{ConfigMap, TopicConfig};
-use chronik_controller::{check_schemas_level, is_managed};
+use chronik_controller::is_managed;
 use chronik_core::audit::{self, Kind, Outcome};
 use chronik_core::event::{Event, Severity};
 use chronik_registry::{
@@ -179,9 +179,6 @@ fn read_only_reason(registry: &Registry) -> Option<String> {
     let topic = committed.image.topic_named(SCHEMAS);
     if topic.is_some_and(|topic| is_managed(topic)) {
         return None;
-    }
-    if let Err(reason) = check_schemas_level(&committed.image, "Writing to the schema registry") {
-        return Some(reason);
     }
 
     // Without a topic, the first write creates a managed one.

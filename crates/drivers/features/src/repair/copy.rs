@@ -4,7 +4,6 @@ use std::ops::Range;
 use std::sync::Arc;
 use std::time::Duration;
 
-use chronik_controller::{OPERATIONS_LEVEL, RECORD_VERSION};
 use chronik_log::{
     Damage, IntactBatches, Log, Repair, RepairError, RepairScope, RepairStep, UnprovenTransaction,
 };
@@ -135,12 +134,7 @@ impl<'b> SegmentCopy<'b> {
             }
         }
 
-        let level = repairs.core.committed.borrow().image.feature(RECORD_VERSION).unwrap_or(0);
-        match scope {
-            Some(RepairScope::FromStart) if level < OPERATIONS_LEVEL => Err(Obstacle::Upgrade),
-            Some(scope) => Ok(scope),
-            None => Err(self.obstacle(RepairError::NoCopy, RepairScope::Range)),
-        }
+        scope.ok_or_else(|| self.obstacle(RepairError::NoCopy, RepairScope::Range))
     }
 
     /// Whether an operator has given up all these offsets.

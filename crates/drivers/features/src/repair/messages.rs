@@ -168,8 +168,3 @@ chronik_core::messages! {
     struct ReadIntact { 1 = topic_id, 2 = partition, 3 = from, 4 = end, 5 = max_bytes }
     struct ReplicaState { 1 = purged_end, 2 = generation, 3 = has_uncommitted, 4 = is_suspect }
 }
-
-chronik_core::layouts! {
-    struct ReadIntact { topic_id, partition, from, end, max_bytes }
-    struct ReplicaState { purged_end, generation, has_uncommitted, is_suspect }
-}

@@ -4,7 +4,6 @@
 use std::path::PathBuf;
 use std::sync::Arc;
 
-use chronik_controller::{OPERATIONS_LEVEL, RECORD_VERSION};
 use chronik_core::node::versioned_text;
 use chronik_types::{Offset, Timestamp, TopicId, TopicPartition};
 use parking_lot::Mutex;
@@ -79,8 +78,7 @@ impl ProgressFile {
         };
         let content = format(*self.pass.lock(), &damaged);
 
-        let level = repairs.core.committed.borrow().image.feature(RECORD_VERSION).unwrap_or(0);
-        if content == *written || level < OPERATIONS_LEVEL {
+        if content == *written {
             return Ok(());
         }
 

@@ -3,11 +3,11 @@
 //! **Invariant:** each commit starts from the committed pointer. A failed one leaves no state, only files for the collector.
 
 use chronik_config_keys::{TableMode, TablePartitioning};
-use chronik_controller::{RECORD_VERSION, TABLES_2_LEVEL, TableChange};
+use chronik_controller::TableChange;
 use chronik_metadata::MetadataImage;
 use chronik_metadata::record::{TableCommit, TablePointer, TablePosition};
-use chronik_table::names::{self, FileName, Namer};
-use chronik_table::{Changes, RewriteOptions, State, TableFormat};
+use chronik_table::names::{FileName, Namer};
+use chronik_table::{Changes, RewriteOptions, State};
 
 use super::error::WriteError;
 use super::{Tables, files};
@@ -44,15 +44,6 @@ pub(super) fn check_store(tables: &Tables, image: &MetadataImage) -> Result<(), 
     Ok(())
 }
 
-/// The newest format that all nodes read.
-pub(super) fn cluster_format(image: &MetadataImage) -> TableFormat {
-    if image.feature(RECORD_VERSION) >= Some(TABLES_2_LEVEL) {
-        TableFormat::V2
-    } else {
-        TableFormat::V1
-    }
-}
-
 impl Draft {
     /// Begins a commit after a pointer of this image.
     pub async fn begin(
@@ -78,7 +69,6 @@ impl Draft {
             cluster: tables.core.cluster_id,
             catalog: image.catalogs().next_back().map_or(0, |newest| newest.number),
             random: tables.core.env.rng.u64(),
-            format: cluster_format(image).max(names::format_of(pointer).unwrap_or(TableFormat::V1)),
         };
         Ok(Self { state, namer, mode, partitioning })
     }

@@ -167,5 +167,3 @@ chronik_core::messages! {
     }
     struct AskWriter { 1 = topic_id, 2 = starts_round, 3 = checks_files }
 }
-
-chronik_core::later_versions!(ReadForTable, PartitionRequest, PartitionRead, AskWriter);

@@ -57,9 +57,6 @@ pub(super) async fn report(tier: &Tier, partitions: BTreeSet<TopicPartition>) {
 
     let own = by_leader.remove(&core.options.node_id).unwrap_or_default();
     tier.abandoned.0.lock().extend(own);
-    if !core.has_release_14_level() {
-        return;
-    }
 
     for (leader, partitions) in by_leader {
         for part in partitions.chunks(ITEMS_PER_REQUEST) {

@@ -5,10 +5,7 @@ use std::sync::Arc;
 use std::sync::atomic::Ordering;
 
 use chronik_config_keys::ConfigMap;
-use chronik_controller::{
-    ApiError, TierChange, check_may_lose_records, check_recovery_level, check_tier_level,
-    is_internal,
-};
+use chronik_controller::{ApiError, TierChange, check_may_lose_records, is_internal};
 use chronik_core::audit;
 use chronik_core::feature::{Caller, ClusterRight};
 use chronik_env::store::StoreErrorKind;
@@ -199,7 +196,7 @@ fn describe_restore(
 }
 
 pub(super) fn settings_of(tier: &Tier, image: &MetadataImage, topic: &Topic) -> TierSettings {
-    TierSettings::new(image, &topic.name, &tier.core.partitions.settings_of(image, topic))
+    TierSettings::new(&topic.name, &tier.core.partitions.settings_of(image, topic))
 }
 
 /// Blocks: opens the partitions that have a log.
@@ -305,7 +302,6 @@ pub fn alter<'a>(
 ) -> BoxFuture<'a, Result<AlterTierResponse<'static>, ApiError>> {
     Box::pin(async move {
         let image = tier.core.image();
-        check_tier_level(&image)?;
         if !tier.store.exists_for(&image) {
             let message = format!(
                 "Node {} has no object store. Set remote.log.storage.url, and restart it.",
@@ -394,8 +390,6 @@ async fn give_up(
     request: &AlterTierRequest<'_>,
     image: &MetadataImage,
 ) -> Result<AlterTierResponse<'static>, ApiError> {
-    check_recovery_level(image, "Giving up records")
-        .map_err(|message| ApiError::new(ErrorCode::UnsupportedVersion, message))?;
     let tp = partition_of(image, request)?;
     if image.pointer(tp).is_none_or(|pointer| pointer.kind() != TierKind::Tiered) {
         return Ok(AlterTierResponse::default());
@@ -456,10 +450,6 @@ async fn begin_restore(
 
     let begun = image.tier_state().restore.as_ref();
     let skips_missing = request.action == AlterTierRequest::RESTORE_REST;
-    if skips_missing {
-        check_recovery_level(image, "--skip-missing")
-            .map_err(|message| ApiError::new(ErrorCode::UnsupportedVersion, message))?;
-    }
     if request.takes_over && begun.is_some_and(|begun| begun.taken_over.is_empty()) {
         let message =
             "This cluster was restored without --take-over. Restore into a new one to take over.";

@@ -8,7 +8,7 @@
 use std::collections::BTreeSet;
 use std::time::Duration;
 
-use chronik_controller::{TierChange, check_undo_level};
+use chronik_controller::TierChange;
 use chronik_core::feature::Collection;
 use chronik_metadata::MetadataImage;
 use chronik_metadata::record::TierCatalog;
@@ -81,10 +81,8 @@ async fn collect(tier: &Tier, base: TierCatalog) -> Result<(), Cause> {
     let Ok(sweep) = Sweep::own(own, &base, &tier.core.image()) else { return Ok(()) };
 
     // From here on, no restore of a topic can begin that needs objects which the base does not reach.
-    if check_undo_level(&tier.core.image()).is_ok() {
-        let begun = super::send(tier, TierChange::Collect(base.number)).await;
-        begun.map_err(|error| CauseKind::StoreFailed.because(error.to_string()))?;
-    }
+    let begun = super::send(tier, TierChange::Collect(base.number)).await;
+    begun.map_err(|error| CauseKind::StoreFailed.because(error.to_string()))?;
     let sharing = Sharing::new(&content.image, &tier.core.image());
 
     // The catalogs are deleted before the objects, so that each remaining catalog can be restored.

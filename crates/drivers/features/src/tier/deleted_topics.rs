@@ -4,7 +4,7 @@ use std::collections::BTreeSet;
 use std::sync::Arc;
 use std::time::Duration;
 
-use chronik_controller::{ApiError, check_undo_level, is_protected, is_saved_at_deletion};
+use chronik_controller::{ApiError, is_protected, is_saved_at_deletion};
 use chronik_core::feature::Caller;
 use chronik_metadata::{DeletedTopic, MetadataImage};
 use chronik_protocol::messages::{
@@ -154,7 +154,7 @@ async fn before_trim(
 
     let mut response =
         RestoreTopicResponse { state: RestoreTopicResponse::DONE, ..Default::default() };
-    if check_undo_level(&image).is_err() || !settings_of(tier, &image, topic).uploads {
+    if !settings_of(tier, &image, topic).uploads {
         response.state = RestoreTopicResponse::NO_BACKUP;
     } else if request.validate_only {
         response.state = RestoreTopicResponse::PLANNED;

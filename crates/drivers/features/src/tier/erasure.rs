@@ -41,7 +41,7 @@ fn suspected_object(pointer: &TierPointer) -> Option<TierObject> {
 /// Updates what the leader has `seen`. Returns whether the first object has been suspected for long enough.
 pub(super) fn is_due(tier: &Tier, partition: &Partition, seen: &mut Option<FirstObject>) -> bool {
     let now = tier.core.now();
-    let pointer = repair::repairable(tier, partition);
+    let pointer = repair::repairable(partition);
     let object = pointer.as_deref().and_then(suspected_object);
     let Some((pointer, object)) = pointer.zip(object) else {
         *seen = None;
@@ -66,7 +66,7 @@ pub(super) fn is_due(tier: &Tier, partition: &Partition, seen: &mut Option<First
 
 /// Replaces the first object by one without the deleted records, if it has any.
 pub(super) async fn run(tier: &Tier, led: &LeaderTier) -> Result<(), RoundError> {
-    let Some(pointer) = repair::repairable(tier, &led.partition) else { return Ok(()) };
+    let Some(pointer) = repair::repairable(&led.partition) else { return Ok(()) };
     let Some(object) = suspected_object(&pointer) else { return Ok(()) };
 
     let trailer = tier.objects.trailer(led.partition.tp, object).await?;

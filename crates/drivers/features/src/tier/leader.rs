@@ -110,7 +110,7 @@ impl PartitionTask for Tier {
         let has_objects =
             |tp| image.pointer(tp).is_some_and(|pointer| pointer.kind() != TierKind::Off);
         let uploads = |topic: &str, settings: Arc<TopicSettings>| {
-            TierSettings::new(image, topic, &settings).kind != TierKind::Off
+            TierSettings::new(topic, &settings).kind != TierKind::Off
         };
 
         let mut open = core.partitions.all_open();

@@ -5,13 +5,12 @@ use std::ops::Range;
 use std::sync::Arc;
 
 use chronik_config_keys::TopicConfig;
-use chronik_controller::{check_tier_level, is_compacted, is_internal};
+use chronik_controller::{is_compacted, is_internal};
 use chronik_core::partition::Partition;
 use chronik_core::partition::topic_settings::TopicSettings;
 use chronik_core::reader::remote::{OlderError, OlderRead, OlderRecords};
 use chronik_env::DecompressionBudget;
 use chronik_log::{Log, ReadLimit, TimestampAndOffset};
-use chronik_metadata::MetadataImage;
 use chronik_metadata::record::{TierKind, TierPointer};
 use chronik_tier::{Cause, CauseKind, LocalLog, TierExit, continues};
 use chronik_types::internal_topics::{CONSUMER_OFFSETS, SHARE_GROUP_STATE};
@@ -33,13 +32,9 @@ pub struct TierSettings {
 }
 
 /// The kind of a topic that has no tier yet.
-pub(super) fn configured_kind(
-    image: &MetadataImage,
-    topic: &str,
-    config: &TopicConfig,
-) -> TierKind {
+pub(super) fn configured_kind(topic: &str, config: &TopicConfig) -> TierKind {
     match topic {
-        _ if !config.remote_storage_enable || check_tier_level(image).is_err() => TierKind::Off,
+        _ if !config.remote_storage_enable => TierKind::Off,
         CONSUMER_OFFSETS | SHARE_GROUP_STATE => TierKind::Backup,
         name if is_internal(name) => TierKind::Off,
         _ if config.cleanup_policy.compact => TierKind::Backup,
@@ -49,9 +44,9 @@ pub(super) fn configured_kind(
 
 impl TierSettings {
     /// The settings of a topic.
-    pub fn new(image: &MetadataImage, topic: &str, settings: &TopicSettings) -> Self {
+    pub fn new(topic: &str, settings: &TopicSettings) -> Self {
         let TopicSettings { config, mode, .. } = settings;
-        let kind = match configured_kind(image, topic, config) {
+        let kind = match configured_kind(topic, config) {
             _ if mode.has_older_records => TierKind::Tiered,
             // The logs still apply their own retention.
             TierKind::Tiered => TierKind::Off,
@@ -72,7 +67,7 @@ impl TierSettings {
         let is_tiered =
             pointer_of(partition).is_some_and(|pointer| pointer.kind() == TierKind::Tiered);
         let image = &tier.core.committed.borrow().image;
-        let of_topic = Self::new(image, &partition.topic, &settings);
+        let of_topic = Self::new(&partition.topic, &settings);
 
         let must_leave = of_topic.kind == TierKind::Tiered
             && image.topic(partition.tp.topic_id).is_some_and(|topic| is_compacted(&topic.configs));

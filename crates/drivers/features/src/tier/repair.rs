@@ -31,12 +31,9 @@ use super::{Tier, catalogs, upload, verify};
 pub(super) const NO_OFFSETS: Range<i64> = 0..0;
 
 /// The pointer of a partition whose tier can be repaired.
-pub(super) fn repairable(tier: &Tier, partition: &Partition) -> Option<Arc<TierPointer>> {
-    pointer_of(partition).filter(|pointer| {
-        pointer.kind() == TierKind::Tiered
-            && pointer.newest.is_some()
-            && tier.core.has_recovery_level()
-    })
+pub(super) fn repairable(partition: &Partition) -> Option<Arc<TierPointer>> {
+    pointer_of(partition)
+        .filter(|pointer| pointer.kind() == TierKind::Tiered && pointer.newest.is_some())
 }
 
 fn offsets(damage: &[Damaged]) -> Vec<Range<i64>> {
@@ -45,7 +42,7 @@ fn offsets(damage: &[Damaged]) -> Vec<Range<i64>> {
 
 /// Whether there is damage beside the `unrepaired` offsets, which the last repair has left.
 pub(super) fn is_due(tier: &Tier, partition: &Partition, unrepaired: &[Range<i64>]) -> bool {
-    let Some(pointer) = repairable(tier, partition) else { return false };
+    let Some(pointer) = repairable(partition) else { return false };
     tier.objects.damage_of(&pointer).iter().any(|part| !unrepaired.contains(&part.offsets))
 }
 
@@ -59,7 +56,7 @@ pub(super) async fn run(
     let remote = &tier.objects;
     // The disk can have the only copy of its records until the repair is committed.
     let _hold = partition.log.hold(partition.log.start());
-    let Some(old) = repairable(tier, partition) else { return Ok(()) };
+    let Some(old) = repairable(partition) else { return Ok(()) };
 
     led.state.lock().unrepaired.clear();
     verify::check(tier, &old).await?;
@@ -320,7 +317,7 @@ impl<'r> Repair<'r> {
     /// Adds an object with offsets of `entry`. Returns its end.
     pub fn put(&mut self, content: Content, entry: &TierObject) -> i64 {
         let open = std::mem::take(&mut self.transactions.open);
-        let (object, trailer) = self.writer.put(content, self.entries.clone(), Some(open));
+        let (object, trailer) = self.writer.put(content, self.entries.clone(), open);
         self.entries.extend(clip(&object, entry.first..entry.end));
         self.transactions =
             Transactions { offset: object.end, open: trailer.open, aborted: trailer.aborted };
@@ -336,7 +333,7 @@ impl<'r> Repair<'r> {
             aborted: Vec::new(),
             memory: None,
         };
-        let (list, trailer) = self.writer.put(empty, self.entries, Some(self.transactions.open));
+        let (list, trailer) = self.writer.put(empty, self.entries, self.transactions.open);
         self.writer.finish().await?;
 
         let open_transactions = u32::try_from(trailer.open.len()).unwrap_or(u32::MAX);
@@ -373,7 +370,7 @@ async fn read_block(
 /// The state of the records that have left the disk. If they are unchecked, their check begins.
 pub(super) fn check_integrity(tier: &Tier, partition: &Partition) -> Integrity {
     let local_start = partition.log.start().0;
-    let pointer = repairable(tier, partition).filter(|pointer| pointer.log_start < local_start);
+    let pointer = repairable(partition).filter(|pointer| pointer.log_start < local_start);
     let Some(pointer) = pointer else { return Integrity::Intact };
 
     let damage = tier.objects.damage_of(&pointer);
@@ -440,7 +437,7 @@ async fn repair_now(
     }
     run(tier, led, given_up).await?;
 
-    let Some(pointer) = repairable(tier, &led.partition) else { return Ok(Vec::new()) };
+    let Some(pointer) = repairable(&led.partition) else { return Ok(Vec::new()) };
     let local_start = led.partition.log.start().0;
     let mut lost = Vec::new();
     for damaged in tier.objects.damage_of(&pointer) {

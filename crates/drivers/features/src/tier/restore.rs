@@ -11,9 +11,8 @@ use bytes::Bytes;
 use chronik_config_keys::{ConfigMap, SCHEMA_FIRST_ID, TopicConfig};
 use chronik_controller::{
     AlterClientQuotas, AlterRole, AlterScramCredentials, ApiError, ConfigChange, CreateAcls,
-    IncrementalAlterConfigs, QuotaChanges, RECORD_VERSION, RECOVERY_LEVEL, Request, ResourceName,
-    Response, RestoredPartitions, RoleAction, ScramChange, TierChange, check_empty,
-    check_recovery_level, check_roles_level, restored_shards,
+    IncrementalAlterConfigs, QuotaChanges, Request, ResourceName, Response, RestoredPartitions,
+    RoleAction, ScramChange, TierChange, check_empty, restored_shards,
 };
 use chronik_coordinator::group::{EmptyGroups, LowerOffsets};
 use chronik_core::controller::ControllerError;
@@ -129,17 +128,10 @@ pub(crate) async fn select(
         let text = format!("{} With --at, an earlier catalog can be restored.", cause.text);
         store_error(cause.kind.because(text))
     })?;
-    if content.image.feature(RECORD_VERSION) >= Some(RECOVERY_LEVEL) {
-        check_recovery_level(&image, "This catalog")
-            .map_err(|message| ApiError::new(ErrorCode::UnsupportedVersion, message))?;
-    }
     if tier.core.options.lacks_authorizer(&content.image) {
         let message = "The backup has ACLs, but this cluster has no authorizer. Set authorizer.class.name on all \
                        nodes; an empty value opens the restored topics to all clients.";
         return Err(ApiError::new(ErrorCode::InvalidRequest, message));
-    }
-    if content.image.acls().uses_groups_or_roles() {
-        check_roles_level(&image, "A catalog with rights of groups or roles")?;
     }
 
     let restore = TierRestore { cluster_id: cluster.into(), catalog, ..TierRestore::default() };
@@ -263,10 +255,7 @@ fn settings(tier: &Tier, catalog: &Catalog) -> impl Iterator<Item = Request> + u
         .defaults
         .get(REMOTE_STORAGE)
         .is_some_and(|value| value.trim().eq_ignore_ascii_case("true"));
-    if had_backup
-        && tier.core.has_recovery_level()
-        && !tier.core.options.static_configs.contains_key(BACKUP)
-    {
+    if had_backup && !tier.core.options.static_configs.contains_key(BACKUP) {
         let all_brokers = ResourceName {
             resource_type: ConfigResource::DefaultBroker.wire_type(),
             name: String::new(),
@@ -387,7 +376,7 @@ fn topic_configs(tier: &Tier, own: &MetadataImage, catalog: &Catalog, topic: &To
     if catalog.image.has_tier(topic.id) && !is_enabled {
         configs.insert(REMOTE_STORAGE.to_owned(), "true".to_owned());
     }
-    if *topic.name == *SCHEMAS && tier.core.has_recovery_level() {
+    if *topic.name == *SCHEMAS {
         configs.insert(SCHEMA_FIRST_ID.to_owned(), first_id_after_loss(&configs).to_string());
     }
     configs

@@ -3,7 +3,7 @@
 use chronik_config_keys::{ConfigMap, TableMode, TopicConfig, is_table_key};
 use chronik_controller::{ApiError, is_protected};
 use chronik_metadata::record::{TierPointer, TopicDefinition};
-use chronik_metadata::{MetadataImage, RECORD_VERSION, RELEASE_14_LEVEL, Topic};
+use chronik_metadata::{MetadataImage, Topic};
 use chronik_protocol::messages::RestoreTopicRequest;
 use chronik_tier::{Cause, Retention};
 use chronik_types::{ErrorCode, TopicId, TopicPartition};
@@ -25,11 +25,6 @@ pub(super) fn of_new_topic(
         configs.insert(PROTECTION.to_owned(), "true".to_owned());
     }
 
-    // The plan and the restore can reach different brokers, and an older one would ignore the settings.
-    if !request.configs.is_empty() && image.feature(RECORD_VERSION) < Some(RELEASE_14_LEVEL) {
-        let message = "A restore with settings needs a finished upgrade; run `chronik cluster finish-upgrade`.";
-        return Err(ApiError::new(ErrorCode::UnsupportedVersion, message));
-    }
     for setting in &request.configs {
         let key = &*setting.key;
         if key == "cleanup.policy" || key.starts_with("remote.") || is_table_key(key) {

@@ -6,7 +6,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use std::time::Duration;
 
-use chronik_controller::{ApiError, RestoreTopic, TierChange, check_undo_level, is_saved};
+use chronik_controller::{ApiError, RestoreTopic, TierChange, is_saved};
 use chronik_core::feature::Caller;
 use chronik_metadata::record::{
     SavedPosition, TierKind, TierPointer, TopicDefinition, TopicRestore,
@@ -51,7 +51,6 @@ pub(super) async fn handle(
 ) -> Result<RestoreTopicResponse<'static>, ApiError> {
     check_rights(caller, request)?;
     let image = tier.core.image();
-    check_undo_level(&image)?;
 
     let existing = image.topic_named(&request.new_name);
     if let Some(response) = existing.and_then(|topic| state_of_same_restore(&image, topic, request))

@@ -5,7 +5,7 @@ use std::sync::Arc;
 use std::sync::atomic::Ordering::Relaxed;
 
 use bytes::{Bytes, BytesMut};
-use chronik_controller::{PointerChange, RECORD_VERSION, RELEASE_15_LEVEL};
+use chronik_controller::PointerChange;
 use chronik_core::partition::Partition;
 use chronik_core::reader::isolation::IsolationLevel;
 use chronik_log::{ReadLimit, Visibility};
@@ -60,10 +60,8 @@ fn plan(tier: &Tier, partition: &Partition, stable: Offset) -> Option<Upload> {
         if mutations::upload_above_last_stable() { log.high_watermark() } else { stable };
     let end = decided_end.min(log.durable_end());
 
-    // From the recovery level on, `repair` replaces the damaged objects of a tier one by one.
-    let has_level = tier.core.has_recovery_level();
-    let is_damaged =
-        (kind == TierKind::Backup || !has_level) && !tier.objects.damage_of(&old).is_empty();
+    // `repair` replaces the damaged objects of a tier one by one.
+    let is_damaged = kind == TierKind::Backup && !tier.objects.damage_of(&old).is_empty();
     let is_awaited = tier.led.get(partition.tp).is_some_and(|led| {
         led.served_requests.load(Relaxed) < tier.upload_requests.load(Relaxed)
             || old.end < led.awaited_end.load(Relaxed)
@@ -74,7 +72,7 @@ fn plan(tier: &Tier, partition: &Partition, stable: Offset) -> Option<Upload> {
     let times = UploadTimes {
         now: tier.core.env.clock.wall(),
         interval: tier.options.upload_interval,
-        removal: has_level.then_some(tier.options.delete_delay),
+        removal: tier.options.delete_delay,
     };
     Upload::due(&old, &local_log(log, &old), pending, times, tier.sizes)
 }
@@ -134,7 +132,7 @@ pub(super) async fn run(tier: &Arc<Tier>, led: &LeaderTier) -> Result<(), RoundE
     }
 
     // The controller marks the loss first, because the new pointer hides the gap from the next leader.
-    let marks_loss = tier.core.image().feature(RECORD_VERSION) >= Some(RELEASE_15_LEVEL);
+    let marks_loss = tier.core.image().has_current_level();
     if marks_loss && !is_backup && !gap.is_empty() {
         tier.commits.commit(partition, PointerChange::Gap(Offset(gap.end))).await?;
     }
@@ -254,7 +252,6 @@ fn put_after(
         open.retain(|transaction| transaction.last >= log_start);
     }
 
-    let open = tier.core.has_recovery_level().then_some(open);
     let (object, trailer) = writer.put(content, earlier, open);
     LastObject { object, trailer: Arc::new(trailer) }
 }

@@ -115,12 +115,12 @@ impl<'t> Writer<'t> {
     }
 
     /// Begins the upload of an object. Its trailer lists the `earlier` objects. `open` has the
-    /// transactions that are open before it; with `None`, the object has format 1.
+    /// transactions that are open before it.
     pub fn put(
         &mut self,
         content: Content,
         earlier: Vec<TierObject>,
-        open: Option<Vec<OpenTransaction>>,
+        open: Vec<OpenTransaction>,
     ) -> (TierObject, Trailer) {
         let Content { builder, aborted, memory } = content;
         let named = TierObject { random: self.tier.core.env.rng.u64(), ..self.named };

@@ -8,9 +8,9 @@ use chronik_core::metrics::traffic::Traffic;
 use chronik_journal::Durations;
 use serde::Serialize;
 
+use crate::Monitoring;
 use crate::event_log::objects::{ObjectSummarizer, Objects};
 use crate::metrics::phases::PhaseTimes;
-use crate::{Monitoring, lag};
 
 pub(super) const INTERVAL: Duration = Duration::from_secs(60);
 /// The APIs whose time applications notice.
@@ -25,9 +25,8 @@ pub struct Summary {
     sync_ms: Option<f64>,
     sync_p99_ms: Option<f64>,
     apis: Vec<ApiSummary>,
-    /// `None` until an upgrade is finished.
     #[serde(flatten)]
-    objects: Option<Objects>,
+    objects: Objects,
 }
 
 #[derive(Debug, Serialize)]
@@ -77,7 +76,7 @@ impl Summarizer {
             sync_ms: syncs.quantile(0.5).map(millis),
             sync_p99_ms: syncs.quantile(0.99).map(millis),
             apis: apis.collect(),
-            objects: lag::is_measured(monitoring).then_some(objects),
+            objects,
         })
     }
 }

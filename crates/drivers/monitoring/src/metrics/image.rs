@@ -7,7 +7,7 @@ use std::fmt;
 use std::sync::Arc;
 
 use chronik_config_keys::ConfigMap;
-use chronik_metadata::{BatchId, DefaultMinIsr, MetadataImage, MinIsrRule, Partition};
+use chronik_metadata::{BatchId, DefaultMinIsr, MetadataImage, Partition, min_isr};
 use chronik_raft::MetadataNode;
 use chronik_types::BrokerId;
 use parking_lot::Mutex;
@@ -88,12 +88,11 @@ fn count(
     static_configs: &ConfigMap,
 ) -> Counts {
     let configured = DefaultMinIsr::new(image, node, static_configs);
-    let rule = MinIsrRule::of(image);
     let mut counts = Counts::default();
     for topic in image.topics() {
         let min_isr = configured.of(topic);
         for (_, partition) in topic.partitions.iter() {
-            counts.add(partition, node, controls, rule.minimum(min_isr, partition));
+            counts.add(partition, node, controls, min_isr::minimum(min_isr, partition));
         }
     }
     counts
@@ -138,7 +137,7 @@ mod tests {
         let count = |node, controls| {
             let mut counts = Counts::default();
             for partition in &partitions {
-                let min_isr = MinIsrRule::WithoutAddingReplicas.minimum(MinIsr::Set(2), partition);
+                let min_isr = min_isr::minimum(MinIsr::Set(2), partition);
                 counts.add(partition, BrokerId(node), controls, min_isr);
             }
             (counts.led, counts.under_replicated, counts.under_min_isr, counts.offline)

@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 
 use chronik_core::problem::Problem;
-use chronik_metadata::{DefaultMinIsr, DiskSpeed, MetadataImage, MinIsrRule, Partition};
+use chronik_metadata::{DiskSpeed, MetadataImage, Partition};
 use chronik_types::BrokerId;
 
 use super::kinds::UNEVEN;
@@ -12,7 +12,7 @@ use super::kinds::UNEVEN;
 const DIFFERENCE_MIN: usize = 4;
 
 /// `None` also while replicas move or a broker is not active, because no rebalance can start then.
-pub(super) fn uneven(image: &MetadataImage, min_isr: DefaultMinIsr) -> Option<Problem> {
+pub(super) fn uneven(image: &MetadataImage) -> Option<Problem> {
     // A rebalance would move replicas back to a node that was drained for its slow disk.
     if image.brokers().any(|broker| broker.disk_speed != DiskSpeed::Normal) {
         return None;
@@ -28,7 +28,7 @@ pub(super) fn uneven(image: &MetadataImage, min_isr: DefaultMinIsr) -> Option<Pr
     emptiest.dedup_by_key(|id| counts.rack(*id));
 
     emptiest.into_iter().find_map(|empty| {
-        let full = counts.find_giver(empty, min_isr)?;
+        let full = counts.find_giver(empty)?;
         let few = counts.count(empty);
         let many = counts.count(full);
         let text = format!(
@@ -79,19 +79,8 @@ impl<'i> ReplicaCounts<'i> {
     }
 
     /// A much fuller broker that can pass any replica to `empty`.
-    fn find_giver(&self, empty: BrokerId, min_isr: DefaultMinIsr) -> Option<BrokerId> {
-        let rule = MinIsrRule::of(self.image);
-        for topic in self.image.topics() {
-            let minimum = min_isr.of(topic);
-            for (_, partition) in topic.partitions.iter() {
-                if !rule.blocks_writes_during_move(minimum, partition)
-                    && let Some(full) = self.giver_of(partition, empty)
-                {
-                    return Some(full);
-                }
-            }
-        }
-        None
+    fn find_giver(&self, empty: BrokerId) -> Option<BrokerId> {
+        self.image.partitions().find_map(|(_, _, partition)| self.giver_of(partition, empty))
     }
 
     /// A much fuller broker whose replica of `partition` can move to `empty` without a worse spread over the racks.

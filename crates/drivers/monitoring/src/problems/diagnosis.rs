@@ -25,8 +25,6 @@ const LINKS_MAX: usize = 5;
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Response {
     Report(NodeReport),
-    /// The node responds, but has a version without reports.
-    Older,
     Silent,
 }
 
@@ -100,7 +98,7 @@ impl Evidence<'_> {
     fn reports(&self) -> impl Iterator<Item = (BrokerId, &NodeReport)> {
         self.contacts.iter().filter_map(|(node, contact)| match &contact.response {
             Response::Report(report) => Some((*node, report)),
-            Response::Older | Response::Silent => None,
+            Response::Silent => None,
         })
     }
 
@@ -173,17 +171,11 @@ fn network_partition(evidence: &Evidence<'_>, down: &BTreeSet<BrokerId>) -> Opti
 }
 
 fn has_quorum(evidence: &Evidence<'_>) -> bool {
-    let responding = evidence.voters.iter().filter(|voter| !evidence.is_silent(**voter)).count();
     evidence.contacts.iter().any(|(node, contact)| match &contact.response {
         Response::Report(report) if mutations::healthy_without_lease() => {
             report.leader == Some(node.0)
         }
         Response::Report(report) => report.has_lease,
-        // It cannot report its lease, but it has one if it leads and a majority runs.
-        Response::Older => {
-            responding * 2 > evidence.voters.len()
-                && evidence.reports().any(|(_, report)| report.leader == Some(node.0))
-        }
         Response::Silent => {
             evidence.witness(*node).is_some_and(|report| report.lease_holder == Some(node.0))
         }
@@ -224,13 +216,8 @@ fn blame_coordinators(problems: &mut [Problem]) {
 
 fn mixed_versions(evidence: &Evidence<'_>) -> Option<Problem> {
     let mut versions: BTreeMap<&str, BTreeSet<BrokerId>> = BTreeMap::new();
-    for (node, contact) in evidence.contacts {
-        let version = match &contact.response {
-            Response::Report(report) => &report.version,
-            Response::Older => "an earlier one without health reports",
-            Response::Silent => continue,
-        };
-        versions.entry(version).or_default().insert(*node);
+    for (node, report) in evidence.reports() {
+        versions.entry(&report.version).or_default().insert(node);
     }
     if versions.len() < 2 {
         return None;

@@ -3,7 +3,7 @@
 use std::collections::BTreeSet;
 
 use chronik_core::problem::{Kind, Problem, by_count};
-use chronik_metadata::{MetadataImage, MinIsrRule};
+use chronik_metadata::{MetadataImage, min_isr};
 use chronik_types::BrokerId;
 
 use super::diagnosis::Evidence;
@@ -38,7 +38,6 @@ pub(super) fn problems(
         return Vec::new();
     }
 
-    let rule = MinIsrRule::of(evidence.image);
     let mut offline = Affected::default();
     let mut blocked = Affected::default();
     let mut lacking = Affected::default();
@@ -50,7 +49,7 @@ pub(super) fn problems(
             let is_waiting = !has_quorum && in_sync < partition.isr.len();
             // Most partitions have all replicas in sync, and need no lookup of their brokers.
             let is_below_minimum = in_sync < partition.replicas.len()
-                && in_sync < rule.required(min_isr, evidence.image, partition);
+                && in_sync < min_isr::required(min_isr, evidence.image, partition);
             let affected = if !partition.has_leader() || down.contains(&partition.leader) {
                 &mut offline
             } else if is_waiting || is_below_minimum {

@@ -7,7 +7,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use bytes::Bytes;
-use chronik_core::control::{self, kind};
+use chronik_core::control::kind;
 use chronik_core::problem::{Problem, Severity};
 use chronik_metadata::DefaultMinIsr;
 use chronik_peer::Message;
@@ -31,8 +31,6 @@ const TIMEOUT: Duration = Duration::from_secs(2);
 const SILENT_TIMEOUT: Duration = Duration::from_millis(500);
 /// A longer time between two checks means that this node was paused.
 const PAUSE: Duration = Duration::from_secs(6);
-/// The first protocol version with reports.
-const REPORT_VERSION: u32 = 3;
 
 /// The list of problems as this node sees it, and the state of the checks that keep it current.
 #[derive(Default)]
@@ -174,18 +172,13 @@ fn own_report(monitoring: &Monitoring) -> NodeReport {
 }
 
 async fn request_report(monitoring: &Monitoring, node: BrokerId, timeout: Duration) -> Response {
-    // An older node logs a warning for each unknown request, so it gets a cheap one that it knows.
-    let request = |version| match version {
-        REPORT_VERSION.. => Message::new(kind::DESCRIBE_HEALTH, Bytes::new()),
-        _ => control::encode(kind::DESCRIBE_TRAFFIC, &(), version),
-    };
+    let request = |_| Message::new(kind::DESCRIBE_HEALTH, Bytes::new());
     let deadline = monitoring.core.after(timeout);
     match monitoring.core.call_with(node, request, deadline).await {
         Ok(reply) if reply.kind == kind::HEALTH => {
             NodeReport::decode(reply.head).map_or(Response::Silent, Response::Report)
         }
-        Ok(_) => Response::Older,
-        Err(_) => Response::Silent,
+        Ok(_) | Err(_) => Response::Silent,
     }
 }
 
@@ -217,7 +210,7 @@ fn reports(
 ) -> impl Iterator<Item = (BrokerId, &NodeReport)> {
     responses.iter().filter_map(|(node, response)| match response {
         Response::Report(report) => Some((*node, report)),
-        Response::Older | Response::Silent => None,
+        Response::Silent => None,
     })
 }
 
@@ -247,7 +240,7 @@ impl Checker {
         let mut silent = Vec::new();
         for (node, response) in &responses {
             match response {
-                Response::Report(_) | Response::Older => reached.push(node.0),
+                Response::Report(_) => reached.push(node.0),
                 Response::Silent => silent.push(node.0),
             }
         }
@@ -311,7 +304,7 @@ impl Checker {
             let facts = known.unwrap_or_else(|| ImageFacts {
                 end,
                 is_in_sync: partitions::are_in_sync(&image),
-                uneven: balance::uneven(&image, min_isr),
+                uneven: balance::uneven(&image),
                 durability: durability::problems(&image),
             });
             let problems = diagnose(&Evidence {

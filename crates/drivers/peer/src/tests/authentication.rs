@@ -96,7 +96,7 @@ async fn server(socket: DuplexStream) -> Result<(), HandshakeError> {
         &me,
         &options,
         &*service,
-        &super::support::no_check,
+        crate::VERSIONS,
     );
     peer.await.map(|_| ())
 }

@@ -8,7 +8,7 @@ use proptest::prelude::*;
 use tokio::io::{AsyncReadExt, AsyncWriteExt, duplex};
 
 use super::support::{
-    CLUSTER, ECHO, TestNode, TestService, hello, identity, message, no_check, send_hello, serve,
+    CLUSTER, ECHO, TestNode, TestService, hello, identity, message, send_hello, serve,
 };
 use crate::{
     Authentication, CallError, ConnectionPurpose, HandshakeRejection, Hello, Identity, OpenError,
@@ -74,14 +74,8 @@ async fn the_server_rejects_mismatches() {
         let (mut io, local_io) = duplex(4096);
         let (service, _streams) = TestService::new();
         let options = Options::default();
-        let server = handshake::accept(
-            Box::new(local_io),
-            Bytes::new(),
-            &me,
-            &options,
-            &*service,
-            &no_check,
-        );
+        let server =
+            handshake::accept(Box::new(local_io), Bytes::new(), &me, &options, &*service, VERSIONS);
         let (response, received) = tokio::join!(send_hello(&mut io, &hello), server);
         let HelloResponse::Rejected(rejection) = response else { panic!("{code:?} is accepted") };
         assert_eq!(rejection.code, code, "{rejection}");

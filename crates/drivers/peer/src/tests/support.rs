@@ -47,11 +47,6 @@ pub fn hello(from: u8, to: u8, purpose: ConnectionPurpose) -> Hello {
     }
 }
 
-/// Accepts every release.
-pub fn no_check(_: Identity, _: u32) -> BoxFuture<'static, Result<(), HandshakeRejection>> {
-    Box::pin(std::future::ready(Ok(())))
-}
-
 /// Message kind of a call that is echoed at once.
 pub const ECHO: u16 = 1;
 /// Message kinds from here on are echoed after [`TestService::release`] was called with the kind.

@@ -1,4 +1,4 @@
-//! Protocol versions: golden files, and connections with nodes of earlier releases.
+//! Protocol versions: golden files, and connections with nodes of the previous release.
 
 use std::time::Duration;
 
@@ -11,20 +11,16 @@ use super::support::{
     ECHO, ScriptedPeer, TestNode, address_of, hello, identity, message, test_deadline,
 };
 use crate::{
-    Address, Authentication, CallError, Channel, ClusterSecret, ConnectionPurpose, FeatureLevels,
-    HandshakeRejection, Hello, Message, Options, RejectionCode, Release, VERSIONS, VersionRange,
+    Address, Authentication, CallError, Channel, ConnectionPurpose, FeatureLevels,
+    HandshakeRejection, Hello, Message, Options, Release, VERSIONS, VersionRange,
     frame::{EncodedFrame, FrameType},
     handshake::{self, read_envelope},
     hello_codec::{
         HelloResponse, ServerHello, encode_hello, encode_hello_response, encode_proofs,
-        encode_tls_request, is_tls_request,
+        encode_tls_request,
     },
     secure_channel::BoxedSocket,
 };
-
-/// The response of each earlier release to a TLS request.
-const FIRST_RELEASE: RejectionCode = RejectionCode::InvalidHello;
-const SECOND_RELEASE: RejectionCode = RejectionCode::NoClusterSecret;
 
 fn release() -> Release {
     let features = vec![FeatureLevels { name: "a.version".to_owned(), min: 1, max: 4 }];
@@ -45,17 +41,13 @@ fn hello_up_to(max: u32) -> Hello {
     Hello { versions: VersionRange { min: 1, max }, ..hello(2, 1, ConnectionPurpose::Calls) }
 }
 
-/// Node 2 with protocol version 1, which echoes calls.
-async fn earlier_node(response_to_tls: RejectionCode) -> Address {
+/// Node 2 with the previous protocol version, which echoes calls.
+async fn earlier_node() -> Address {
     let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
     let address = address_of(listener.local_addr().unwrap());
     let serve = move |mut socket: BoxedSocket| async move {
-        let first = read_envelope(&mut socket, &mut BytesMut::new()).await.unwrap();
-        let response = match is_tls_request(&first) {
-            true => HelloResponse::Rejected(HandshakeRejection::new(response_to_tls, "")),
-            false => accepted(1),
-        };
-        socket.write_all(&encode_hello_response(&response)).await.unwrap();
+        read_envelope(&mut socket, &mut BytesMut::new()).await.unwrap();
+        socket.write_all(&encode_hello_response(&accepted(VERSIONS.min))).await.unwrap();
         let mut peer = ScriptedPeer::new(socket);
         while let Ok(Some(frame)) = peer.receive().await {
             if frame.frame_type == FrameType::Request {
@@ -78,10 +70,10 @@ async fn call_two(one: &TestNode) -> Result<(u32, u8), CallError> {
     response.await.map(|response| (response.version, response.head[0]))
 }
 
-/// Connects to `one` as node 2 with protocol version 1.
-async fn connect_as_earlier_node(one: &TestNode) -> Result<BoxedSocket, String> {
+/// Connects to `one` as node 2 with protocol versions up to `max`.
+async fn connect_up_to(max: u32, one: &TestNode) -> Result<BoxedSocket, String> {
     let socket = net::connect(&one.address.host, one.address.port).await.unwrap();
-    let peer = handshake::connect(Box::new(socket), &hello_up_to(1), &Authentication::None).await;
+    let peer = handshake::connect(Box::new(socket), &hello_up_to(max), &Authentication::None).await;
     peer.map(|peer| peer.socket).map_err(|error| error.to_string())
 }
 
@@ -117,47 +109,31 @@ async fn calls_are_encoded_for_the_version_of_each_connection() {
 
     // The node goes back to the previous release.
     two.stop().await;
-    one.peers.set_address(BrokerId(2), earlier_node(SECOND_RELEASE).await);
+    one.peers.set_address(BrokerId(2), earlier_node().await);
     let mut outcome = call_two(&one).await;
     if outcome.is_err() {
         // The first call can be sent on the closed connection.
         outcome = call_two(&one).await;
     }
-    assert_eq!(outcome, Ok((1, 1)));
+    assert_eq!(outcome, Ok((VERSIONS.min, VERSIONS.min as u8)));
 }
 
 #[tokio::test]
 async fn a_call_of_the_previous_release_has_its_version() {
     let one = TestNode::start(1).await;
-    one.peers.set_address(BrokerId(2), earlier_node(SECOND_RELEASE).await);
-    let mut two = ScriptedPeer::new(connect_as_earlier_node(&one).await.unwrap());
+    one.peers.set_address(BrokerId(2), earlier_node().await);
+    let mut two = ScriptedPeer::new(connect_up_to(VERSIONS.min, &one).await.unwrap());
     two.send(FrameType::Request, 1, &message(ECHO)).await;
     two.expect(FrameType::Response).await;
-    assert_eq!(one.service.calls()[0].1.version, 1);
-}
-
-#[tokio::test]
-async fn the_first_release_is_refused_in_both_directions_with_the_advice() {
-    let two = earlier_node(FIRST_RELEASE).await;
-    let secret = ClusterSecret::new(&[chronik_types::Secret::new("secret")], true);
-    for authentication in [Authentication::None, Authentication::Secret(secret)] {
-        let options = Options { authentication, ..Options::default() };
-        let one = TestNode::start_as(identity(1), options).await;
-        one.peers.set_address(BrokerId(2), two.clone());
-        let inbound = connect_as_earlier_node(&one).await.unwrap_err();
-        let outbound = call_two(&one).await.unwrap_err().to_string();
-        for error in [inbound, outbound] {
-            assert!(error.contains("stop all nodes"), "{error}");
-        }
-    }
+    assert_eq!(one.service.calls()[0].1.version, VERSIONS.min);
 }
 
 #[tokio::test]
 async fn the_previous_release_is_refused_in_both_directions_after_the_upgrade() {
     let one = TestNode::start(1).await;
-    one.peers.set_address(BrokerId(2), earlier_node(SECOND_RELEASE).await);
-    one.peers.require_version(2);
-    let inbound = connect_as_earlier_node(&one).await.unwrap_err();
+    one.peers.set_address(BrokerId(2), earlier_node().await);
+    one.peers.require_version(VERSIONS.max);
+    let inbound = connect_up_to(VERSIONS.min, &one).await.unwrap_err();
     let outbound = call_two(&one).await.unwrap_err().to_string();
     for error in [inbound, outbound] {
         assert!(error.contains("no common protocol version"), "{error}");
@@ -168,8 +144,13 @@ async fn the_previous_release_is_refused_in_both_directions_after_the_upgrade() 
 async fn a_node_reports_its_release() {
     let one = TestNode::start(1).await;
     let two = TestNode::start_as(identity(2), Options { release: release(), ..Options::default() });
-    let (two, earlier) = (two.await, earlier_node(SECOND_RELEASE).await);
-    let release_at = async |address| one.peers.release_of(two.id(), address, test_deadline()).await;
-    assert_eq!(release_at(&two.address).await, Ok(Some(release())));
-    assert_eq!(release_at(&earlier).await, Ok(None));
+    let two = two.await;
+    assert_eq!(one.peers.release_of(two.id(), &two.address, test_deadline()).await, Ok(release()));
+}
+
+#[tokio::test]
+async fn a_release_before_the_previous_one_is_refused_with_the_advice() {
+    let one = TestNode::start(1).await;
+    let error = connect_up_to(VERSIONS.min - 1, &one).await.unwrap_err();
+    assert!(error.contains("docs/upgrading.md"), "{error}");
 }

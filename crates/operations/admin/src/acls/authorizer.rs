@@ -45,7 +45,7 @@ pub async fn is_super_user(client: &Client, user: &Principal) -> Lookup<bool> {
 /// Asks the authorizer; `None` if the broker has no such request.
 pub(super) async fn ask(client: &Client, inquiry: Inquiry<'_>) -> Result<Option<Verdict>> {
     let broker = client.any().await?;
-    if !versions::answers_about_rights(&broker).await? {
+    if !versions::is_chronik(&broker).await? {
         return Ok(None);
     }
 

@@ -184,7 +184,6 @@ async fn memberships(client: &Client, question: &Question, added: &Roles) -> Res
 /// Evaluates entries as a broker does. `is_open` is the decision for resources without entries.
 fn decide(acls: &[Acl], memberships: &Memberships, question: &Question, is_open: bool) -> Decision {
     let mut index = AclIndex::default();
-    index.set_roles_level(true);
     *index.roles_mut() = memberships.roles.clone();
     for acl in acls {
         index.insert(acl);

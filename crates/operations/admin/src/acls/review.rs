@@ -1,4 +1,4 @@
-//! Review of stored entries: those without an effect, and those whose effect changes with an upgrade.
+//! Review of stored entries: those without the effect that they seem to have.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -15,12 +15,9 @@ use crate::{
     command_line::command,
     lookup::Unchecked,
     roles::{self, Claims, Memberships, Support, role_of},
-    versions::{self, CALLERS_LEVEL},
 };
 
 pub(super) const GROUPS_CLAIM: &str = "sasl.oauthbearer.groups.claim.name";
-/// The number of entries with a host that a notice names.
-const NAMED_ENTRIES_MAX: usize = 20;
 
 /// Entries that do not do what they seem to do.
 #[derive(Debug)]
@@ -60,39 +57,7 @@ pub async fn read(client: &Client) -> Result<Vec<Notice>> {
             help: "Repeat the check when all brokers respond.".to_owned(),
         }));
     }
-
-    let broker = client.any().await?;
-    let levels = versions::chronik_levels(&broker).await?;
-    if levels.is_some_and(|(level, _)| level < CALLERS_LEVEL) {
-        notices.extend(entries_with_hosts(&acls));
-    }
     Ok(notices)
-}
-
-/// The notice for the entries that depend on the address of a user of the console.
-fn entries_with_hosts(acls: &[Acl]) -> Option<Notice> {
-    let with_host: Vec<&Acl> = acls.iter().filter(|acl| &*acl.host != WILDCARD).collect();
-    if with_host.is_empty() {
-        return None;
-    }
-
-    let named = with_host.iter().take(NAMED_ENTRIES_MAX);
-    let mut texts: Vec<String> =
-        named.map(|acl| format!("`{}`", Entry::from(*acl).text())).collect();
-    let others = with_host.len() - texts.len();
-    if others > 0 {
-        texts.push(format!("and {others} more with a host in `{}`", command(&["acl", "list"])));
-    }
-
-    Some(Notice {
-        finding: format!(
-            "in the console, entries with a host match the address of a node, and after the upgrade that of the \
-             browser: {}",
-            texts.join(", ")
-        ),
-        help: "Allow the addresses of the users of the console. Behind a proxy, set http.trusted.proxies."
-            .to_owned(),
-    })
 }
 
 /// The notice if the groups of a token depend on the broker. Only the operator knows which claim is right.
@@ -142,7 +107,6 @@ fn of_entry(acl: &Acl, support: Support) -> Option<Notice> {
         let replacement = match support {
             _ if check_group_or_role(intended).is_err() => "Add valid entries".to_owned(),
             Support::Enabled => format!("Run `{grant}`"),
-            Support::AfterUpgrade => format!("After the upgrade, run `{grant}`"),
             Support::Foreign => "Add an entry for each user".to_owned(),
         };
         return Some(Notice {
@@ -163,12 +127,6 @@ fn of_entry(acl: &Acl, support: Support) -> Option<Notice> {
             format!("`{}` matches no client (the types are User, Group and Role)", text())
         }
         Err(reason) => format!("`{}` matches no client ({reason})", text()),
-        Ok(()) if support == Support::AfterUpgrade => {
-            format!(
-                "`{}` has no effect yet, and begins to apply when the upgrade is finished",
-                text()
-            )
-        }
         Ok(()) => format!("`{}` {}", text(), slip?),
     };
     Some(Notice { finding, help: format!("`{}` removes it.", revoke_command(acl)) })
@@ -263,11 +221,8 @@ mod tests {
     fn each_entry_without_its_apparent_effect_has_one_notice() {
         for (principal, support, expected) in [
             ("User:Group:a b", Support::Enabled, "grant 'Group:a b' read 'topic:hr.*' --deny`"),
-            ("User:Role:x", Support::AfterUpgrade, "After the upgrade, run"),
             ("User:Group:devs", Support::Foreign, "for each user"),
-            ("Group:devs", Support::AfterUpgrade, "begins to apply"),
-            ("Role:x", Support::AfterUpgrade, "begins to apply"),
-            ("Group:*", Support::AfterUpgrade, "matches no client"),
+            ("Group:*", Support::Enabled, "matches no client"),
             ("Role:a b", Support::Enabled, "matches no client"),
             ("group:devs", Support::Enabled, "matches no client"),
             ("User:group:devs", Support::Enabled, "write `Group:devs`"),

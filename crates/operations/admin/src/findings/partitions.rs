@@ -91,15 +91,10 @@ impl Affected<'_> {
     }
 
     fn rejecting(&self, below: &BelowMinIsr) -> Finding {
-        let BelowMinIsr { minimum, partitions, is_uncertain } = below;
-        let unchecked = if *is_uncertain {
-            " Replicas that a move adds do not count, but the moves could not be read."
-        } else {
-            ""
-        };
+        let BelowMinIsr { minimum, partitions } = below;
         let text = format!("Producers with acks=all cannot write to {}.", self.name(partitions));
         let limit = format!(
-            "The effective min.insync.replicas is {minimum}, and fewer replicas are in sync.{unchecked}"
+            "The effective min.insync.replicas is {minimum}, and fewer replicas are in sync."
         );
         Finding::new(text).evidence(limit)
     }

@@ -15,7 +15,7 @@ use futures_util::future::join_all;
 use serde::Serialize;
 
 use super::{Mirror, Selection, batches::BY_NAME};
-use crate::{Error, Result, explanation::explain, lookup::Unchecked, units::plural, versions};
+use crate::{Error, Result, explanation::explain, lookup::Unchecked, units::plural};
 
 /// Limit of the names in a finding.
 const NAMES_MAX: usize = 5;
@@ -230,13 +230,6 @@ impl Check<'_> {
                     "--from names the cluster to copy; -b or -P the one that receives the copy.",
                 );
                 return Ok(false);
-            }
-            let levels = versions::chronik_levels(&local.client.any().await?).await?;
-            if levels.is_none_or(|(level, _)| level < versions::MIRRORS_LEVEL) {
-                self.error(
-                    "the upgrade of this cluster is not finished",
-                    "Run `chronik cluster finish-upgrade`.",
-                );
             }
         }
 

@@ -1,4 +1,4 @@
-//! The effect of a stop on the partitions, derived from the metadata of Kafka or of a release before 0.14.0.
+//! The effect of a stop on the partitions, derived from the metadata of Kafka.
 //!
 //! **Invariant:** only a replica that is in sync now counts as a leader.
 
@@ -7,11 +7,9 @@ use std::collections::{BTreeMap, BTreeSet};
 use chronik_client::{Client, Metadata, Partition, Topics};
 
 use super::{Obstacle, ObstacleKind, partitions::Outages};
-use crate::{Result, lookup::Unchecked, min_isr::MinIsrLimits, settings, sizes, units::plural};
+use crate::{Result, lookup::Unchecked, settings, sizes, units::plural};
 
 const MIN_ISR: &str = "min.insync.replicas";
-/// The in-sync replicas that `acks=all` needs while another one is excluded for its slow disk.
-const COPIES_MIN: usize = 2;
 
 /// The topics as the user sees them.
 struct View {
@@ -27,7 +25,6 @@ pub(super) async fn check(
     node: i32,
     is_down: bool,
     impaired: &BTreeSet<i32>,
-    slow: &BTreeSet<i32>,
 ) -> Result<Vec<Obstacle>> {
     let mut view = View::read(client, node, is_down).await?;
     if !view.unchecked.is_empty() {
@@ -36,10 +33,8 @@ pub(super) async fn check(
         view = View::read(client, node, is_down).await?;
         view.unchecked.retain(|topic| earlier.contains(topic));
     }
-    // After the partitions: a move that ends meanwhile then raises the minimum, and cannot lower it.
-    let limits = MinIsrLimits::read(client).await?;
 
-    let mut obstacles = view.outages(node, impaired, slow, &limits);
+    let mut obstacles = view.outages(node, impaired);
     if !view.unchecked.is_empty() {
         let text = format!(
             "{} of node {node} could not be checked.",
@@ -82,13 +77,7 @@ impl View {
         Ok(Self { metadata, configured, unchecked: names })
     }
 
-    fn outages(
-        &self,
-        node: i32,
-        impaired: &BTreeSet<i32>,
-        slow: &BTreeSet<i32>,
-        limits: &MinIsrLimits,
-    ) -> Vec<Obstacle> {
+    fn outages(&self, node: i32, impaired: &BTreeSet<i32>) -> Vec<Obstacle> {
         let works = |id: &i32| self.metadata.broker(*id).is_some() && !impaired.contains(id);
         let mut outages = Outages::default();
         for topic in &self.metadata.topics {
@@ -96,82 +85,15 @@ impl View {
             let configured = self.configured.get(&*topic.name).copied().unwrap_or(1);
             for partition in topic.partitions.iter().filter(|one| one.replicas.contains(&node)) {
                 let others = partition.replicas.iter().copied().filter(|id| *id != node);
-
-                // Neither a new replica nor one in a failed directory is excluded for a slow disk.
-                let counted = limits.counted(&topic.name, partition);
-                let can_be_excluded = |id: &i32| {
-                    slow.contains(id)
-                        && counted.contains(id)
-                        && counted.len() > COPIES_MIN
-                        && !partition.offline.contains(id)
-                };
-                let copies_min =
-                    if others.clone().any(|id| can_be_excluded(&id)) { COPIES_MIN } else { 1 };
-                let minimum = limits.minimum(configured.max(copies_min), &topic.name, partition);
-
-                // An excluded replica returns before the stop. Below the minimum, it would have returned already.
-                let is_in_sync = |id: &i32| partition.in_sync.contains(id);
-                let returns = |id: &i32| can_be_excluded(id) && partition.in_sync.len() >= minimum;
                 let (successors, awaited): (Vec<_>, Vec<_>) =
-                    others.partition(|id| works(id) && (is_in_sync(id) || returns(id)));
+                    others.partition(|id| works(id) && partition.in_sync.contains(id));
 
-                let is_offline = !successors.iter().any(is_in_sync);
-                if is_offline || successors.len() < minimum {
+                let is_offline = successors.is_empty();
+                if is_offline || successors.len() < configured.min(partition.replicas.len()) {
                     outages.add(&topic.name, 1, is_offline, &awaited);
                 }
             }
         }
         outages.into_obstacles()
-    }
-}
-
-#[cfg(test)]
-mod tests {
-    use chronik_client::{Broker, PartitionName, Topic};
-    use chronik_types::{ErrorCode, HostPort, Uuid};
-
-    use super::*;
-
-    /// The obstacles to the stop of node 3 while node 2 has a slow disk. `before` are the replicas without new ones.
-    fn obstacles(before: &[i32], in_sync: &[i32], offline: &[i32]) -> Vec<ObstacleKind> {
-        let partition = Partition {
-            index: 0,
-            leader: Some(1),
-            replicas: vec![1, 2, 3],
-            in_sync: in_sync.to_vec(),
-            offline: offline.to_vec(),
-        };
-        let topic = Topic {
-            name: "t".into(),
-            id: Uuid::ZERO,
-            error: ErrorCode::None,
-            is_internal: false,
-            partitions: vec![partition],
-        };
-        let broker = |id| Broker { id, address: HostPort::parse("a:1").unwrap(), rack: None };
-        let metadata = Metadata {
-            brokers: (1..=3).map(broker).collect(),
-            topics: vec![topic],
-            ..Metadata::default()
-        };
-
-        let configured = BTreeMap::from([("t".to_owned(), 2)]);
-        let view = View { metadata, configured, unchecked: BTreeSet::new() };
-        let limits = MinIsrLimits([(PartitionName::new("t", 0), before.to_vec())].into());
-        let found = view.outages(3, &BTreeSet::new(), &BTreeSet::from([2]), &limits);
-        found.iter().map(|obstacle| obstacle.kind).collect()
-    }
-
-    #[test]
-    fn a_slow_node_takes_over_only_with_replicas_that_are_online() {
-        assert_eq!(obstacles(&[1, 2, 3], &[1, 3], &[]), []);
-        assert_eq!(obstacles(&[1, 2, 3], &[1, 3], &[2]), [ObstacleKind::BelowMinIsr]);
-    }
-
-    #[test]
-    fn a_slow_node_does_not_take_over_from_the_only_complete_replica() {
-        assert_eq!(obstacles(&[3], &[3], &[]), [ObstacleKind::PartitionsOffline]);
-        assert_eq!(obstacles(&[1, 2, 3], &[3], &[]), [ObstacleKind::PartitionsOffline]);
-        assert_eq!(obstacles(&[1, 3], &[1, 3], &[]), [ObstacleKind::BelowMinIsr]);
     }
 }

@@ -4,11 +4,10 @@ use std::{collections::BTreeMap, time::Duration};
 
 use chronik_client::{Client, Rejection};
 use chronik_protocol::messages::{EraseRowsRequest, RowCondition};
-use chronik_types::ErrorCode;
 use serde::Serialize;
 
 use super::{ABOUT, connection};
-use crate::{Result, versions};
+use crate::Result;
 
 /// The time for one request, which can wait for a round, and rewrite a file several times.
 const WAIT: Duration = Duration::from_secs(600);
@@ -63,11 +62,6 @@ pub async fn erase(
     let mut searched_files = 0;
     loop {
         let broker = connection(client).await?;
-        if !versions::has_undo(&broker).await? {
-            let message =
-                Some("The erasure of rows needs Chronik Stream 0.13.0 or later.".to_owned());
-            return Err(Rejection { code: ErrorCode::UnsupportedVersion, message }.about(ABOUT));
-        }
         let reply = broker.call_up_to(i16::MAX, &request, WAIT).await?;
         let response = reply.decode()?;
         Rejection::check(response.error_code, response.error_message.as_deref())

@@ -12,7 +12,7 @@ const ROWS: i32 = 10;
 /// The start of the names of the columns that each table has.
 const OWN_PREFIX: &str = "_kafka_";
 
-/// Rows of the newest files of a table. There are none if the broker is older than 0.13.0.
+/// Rows of the newest files of a table.
 #[derive(Clone, Debug, Serialize, ToSchema)]
 #[cfg_attr(feature = "typescript", derive(ts_rs::TS))]
 pub struct FirstRows {

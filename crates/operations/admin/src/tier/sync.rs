@@ -2,11 +2,10 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use chronik_client::{Client, Error, PartitionName, Rejection};
+use chronik_client::{Client, PartitionName};
 use chronik_protocol::messages::{AlterTierRequest, AlterTierResponse};
-use chronik_types::ErrorCode;
 
-use super::{ABOUT, Catalog, Status, alter};
+use super::{Catalog, Status, alter};
 use crate::Result;
 
 /// The offsets that the store must reach. They stay while producers continue, so that the wait ends.
@@ -85,7 +84,7 @@ impl Targets {
 /// See [`Error`].
 pub async fn upload(client: &Client, broker: i32) -> Result<()> {
     let request = AlterTierRequest { action: AlterTierRequest::UPLOAD, ..Default::default() };
-    alter(client, Some(broker), &request, |_| ()).await.map_err(name_old_node)
+    alter(client, Some(broker), &request, |_| ()).await
 }
 
 /// Stores a catalog with all uploads so far.
@@ -98,14 +97,5 @@ pub async fn store_catalog(client: &Client) -> Result<Catalog> {
     let read = |response: &AlterTierResponse<'_>| {
         response.catalog.as_ref().map(Catalog::new).unwrap_or_default()
     };
-    alter(client, None, &request, read).await.map_err(name_old_node)
-}
-
-/// An older node does not know these actions.
-fn name_old_node(error: Error) -> Error {
-    if error.code() != Some(ErrorCode::InvalidRequest) {
-        return error;
-    }
-    let message = "a node is older than Chronik 0.12.0; upgrade the cluster first".to_owned();
-    Rejection { code: ErrorCode::UnsupportedVersion, message: Some(message) }.about(ABOUT)
+    alter(client, None, &request, read).await
 }

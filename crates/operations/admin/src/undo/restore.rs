@@ -72,7 +72,7 @@ pub struct Plan {
     pub records: i64,
     /// The number of its offsets, and of the newer ones, that have passed their retention and are deleted within minutes.
     pub expired_records: i64,
-    /// The own settings of the new topic; empty if the cluster is older than 0.14.0.
+    /// The own settings of the new topic.
     pub configs: BTreeMap<String, String>,
     /// The end of a sentence that names the settings of the request; empty without any.
     #[serde(skip)]
@@ -122,14 +122,7 @@ pub struct ResumedGroup {
 /// # Errors
 /// The cluster would refuse it, or see [`crate::Error`].
 pub async fn plan(client: &Client, restore: &Restore) -> Result<RestoreStage> {
-    let stage = send(client, restore, true).await?;
-    if let RestoreStage::Planned(plan) = &stage
-        && restore.configs.keys().any(|key| !plan.configs.contains_key(key))
-    {
-        let message = Some("settings need a cluster of Chronik 0.14.0 or later".to_owned());
-        return Err(Rejection { code: ErrorCode::UnsupportedVersion, message }.about(ABOUT));
-    }
-    Ok(stage)
+    send(client, restore, true).await
 }
 
 /// Begins a restore. It then continues without this client.
@@ -137,10 +130,6 @@ pub async fn plan(client: &Client, restore: &Restore) -> Result<RestoreStage> {
 /// # Errors
 /// As [`plan`].
 pub async fn begin(client: &Client, restore: &Restore) -> Result<RestoreStage> {
-    // An older broker would begin without the settings.
-    if !restore.configs.is_empty() {
-        plan(client, restore).await?;
-    }
     send(client, restore, false).await
 }
 
@@ -161,8 +150,7 @@ pub async fn remaining(client: &Client, restore: &Restore) -> Result<Option<i32>
 }
 
 fn unsupported() -> crate::Error {
-    let message = Some("it needs a cluster of Chronik 0.13.0 or later".to_owned());
-    Rejection { code: ErrorCode::UnsupportedVersion, message }.about(ABOUT)
+    crate::versions::not_chronik().about(ABOUT)
 }
 
 impl Restore {

@@ -6,15 +6,12 @@
 use chronik_client::{Client, Partition, Topics};
 use chronik_types::MinIsr;
 
-use super::{CHRONIK_FEATURE, Versions};
+use super::{CHRONIK_FEATURE, PREVIOUS_LEVEL, Versions};
 use crate::{
     Result,
     lookup::Unchecked,
     settings::{self, Setting, Target},
 };
-
-/// The level of [`CHRONIK_FEATURE`] from which the stored value follows the files.
-const RELEASE_15_LEVEL: i16 = 14;
 
 /// What the end of the upgrade does with the stored 1.
 #[derive(Debug, PartialEq, Eq)]
@@ -44,8 +41,8 @@ impl StoredMinimum {
     pub async fn predict(client: &Client, versions: &Versions) -> Result<Option<Self>> {
         let reaches_level = versions.pending().any(|feature| {
             feature.name == CHRONIK_FEATURE
-                && feature.level < RELEASE_15_LEVEL
-                && feature.supported >= RELEASE_15_LEVEL
+                && feature.level <= PREVIOUS_LEVEL
+                && feature.supported > PREVIOUS_LEVEL
         });
         if !reaches_level || stored(client).await? != Some(1) {
             return Ok(None);

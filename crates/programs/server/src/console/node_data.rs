@@ -5,8 +5,8 @@ use std::{collections::BTreeMap, net::IpAddr};
 use axum::http::StatusCode;
 use chronik_broker::{ClientReport, Node, QueueReport, TrafficReport};
 use chronik_console::{
-    Access, ApiError, ListenerLogin, MetadataEntry, NodeResponse, NodeTraffic, OwnNode,
-    QueueCounts, QueuePartition,
+    Access, ApiError, MetadataEntry, NodeResponse, NodeTraffic, OwnNode, QueueCounts,
+    QueuePartition,
     measurements::{ApiLatency, ClientUsage, DiskTimes, Latency, SlowRequest},
 };
 use chronik_registry::{Request, Response};
@@ -40,13 +40,8 @@ pub(super) fn unavailable(reason: &str) -> ApiError {
 }
 
 impl OwnNode for NodeData {
-    fn access(&self, caller: Caller, login: Option<ListenerLogin>) -> NodeResponse<'_, Access> {
-        Box::pin(async move {
-            Ok(match self.node.accepts_callers().await? {
-                true => self.clients.with_caller(caller),
-                false => self.clients.with_login(caller, login),
-            })
-        })
+    fn access(&self, caller: Caller) -> Access {
+        self.clients.with_caller(caller)
     }
 
     fn latency(&self) -> NodeResponse<'_, Latency> {

@@ -9,9 +9,7 @@ use chronik_broker::{
     HttpLogins, Node,
     features::sessions::{SessionError, Sessions},
 };
-use chronik_console::{
-    AcceptedToken, ApiError, NodeResponse, PutOutcome, Scope, SessionStore, StoredSession,
-};
+use chronik_console::{ApiError, NodeResponse, PutOutcome, Scope, SessionStore, StoredSession};
 use chronik_metadata::{ScramUser, record::ConsoleSession};
 use chronik_security::sasl::{
     HttpCredentials, HttpLogin, LoginError, ScramCredential, ScramMechanism,
@@ -109,13 +107,8 @@ impl SessionStore for NodeSessions {
         Box::pin(async move { Ok(self.logins().await?.begin_session(credentials, address).await) })
     }
 
-    fn verify_token(&self, token: Secret) -> NodeResponse<'_, Result<AcceptedToken, LoginError>> {
-        Box::pin(async move {
-            let logins = self.logins().await?;
-            let verified = logins.verify_token(token.expose()).await;
-            Ok(verified
-                .map(|(login, listener)| AcceptedToken { login, listener: listener.to_owned() }))
-        })
+    fn verify_token(&self, token: Secret) -> NodeResponse<'_, Result<HttpLogin, LoginError>> {
+        Box::pin(async move { Ok(self.logins().await?.verify_token(token.expose()).await) })
     }
 
     fn plain_passwords(&self, user: &str) -> Vec<Secret> {

@@ -1,9 +1,8 @@
 //! Mirrors, with a second node as the source.
 
-use chronik_protocol::messages::{FeatureUpdateKey, UpdateFeaturesRequest};
 use serde_json::{Value, json};
 
-use super::{Browser, connect};
+use super::Browser;
 use crate::program::Node;
 
 const SASL: [&str; 5] = [
@@ -108,21 +107,4 @@ fn mirrors_require_the_rights_of_the_user() {
         assert_eq!(status(&browser, path), 403, "{path}");
     }
     assert_eq!(browser.get("/topics/a/mirror")["mirror"], Value::Null);
-}
-
-#[tokio::test]
-async fn a_cluster_below_the_feature_level_has_no_mirrors() {
-    let browser = Browser::start("console-mirror-level", &[]);
-    let update = FeatureUpdateKey {
-        feature: "chronik.metadata.version".into(),
-        max_version_level: 1,
-        upgrade_type: 2,
-        ..Default::default()
-    };
-    let request = UpdateFeaturesRequest { feature_updates: vec![update], ..Default::default() };
-    let reply = connect(&browser.node).await.call(&request).await.unwrap();
-    assert_eq!(reply.decode().unwrap().error_code, 0);
-    assert_eq!(browser.get("/mirrors")["rows"], json!([]));
-    assert_eq!(browser.get("/topics/a/mirror")["mirror"], Value::Null);
-    assert_eq!(status(&browser, "/mirrors/old/cutover"), 404);
 }

@@ -1,6 +1,6 @@
 //! Each command and each route that reads, as the administrator, a team member and an auditor.
 
-use std::collections::BTreeSet;
+use std::{collections::BTreeSet, time::Duration};
 
 use regex::Regex;
 use serde_json::{Value, json};
@@ -15,12 +15,13 @@ use crate::{
     program::Node,
     terminal::Terminal,
     tier::Store,
-    wait::wait_for_text,
+    wait::{Wait, wait_for_text},
 };
 
 const CASES: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/tests/few_rights/cases.txt");
 
-const REPETITIONS: usize = 2;
+/// The time in which a difference must end. The console of each user takes its snapshots at its own times.
+const SETTLING_TIME: Duration = Duration::from_secs(20);
 
 /// These commands run a node or write its files, and use no login. `console` serves the routes, and `top` has a check of its own.
 const WITHOUT_CASE: [&str; 5] = ["start", "dev", "cluster init", "console", "top"];
@@ -164,13 +165,13 @@ impl Fixture {
 
     /// The cluster works between two requests, so only a difference that remains counts.
     fn check(&self, case: &Case, are_refused: bool) -> Vec<String> {
-        let mut differences = self.differences(case, are_refused);
-        for _ in 0..REPETITIONS {
-            if !differences.is_empty() {
-                differences = self.differences(case, are_refused);
-            }
-        }
-        differences
+        let observe = || {
+            let differences = self.differences(case, are_refused);
+            differences.iter().for_each(|difference| eprintln!("not yet equal: {difference}"));
+            differences
+        };
+        let wait = Wait::new(case.request).timeout(SETTLING_TIME);
+        wait.try_until(observe, Vec::is_empty).unwrap_or_else(|remaining| remaining)
     }
 
     /// The differences from the list, for the users whose request is refused, or for the others.
@@ -261,9 +262,13 @@ fn each_command_and_route_answers_as_for_the_administrator_or_says_what_it_could
     for user in &USERS[1..] {
         let command = format!("unset CHRONIK_BOOTSTRAP CHRONIK_REGISTRY; chronik top -P {user}");
         let mut top = Terminal::run(&fixture.node.0.node, &fixture.node.0.directory, &command);
-        let screen = top.wait_for("team.queue");
-        assert!(screen.contains(".table has 200 rows with an error"), "{screen}");
-        assert_eq!(screen.contains("other."), *user == "auditor", "{screen}");
+        // A screen can arrive in parts, so each text is awaited.
+        top.wait_for("team.queue");
+        let screen = top.wait_for(".table has 200 rows with an error");
+        match *user {
+            "auditor" => drop(top.wait_for("other.")),
+            _ => assert!(!screen.contains("other."), "{screen}"),
+        }
     }
     failures.extend(fixture.node.denials());
 

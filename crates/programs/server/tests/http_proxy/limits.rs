@@ -9,7 +9,7 @@ use super::{
     queues::{depth, receive, settle},
     start,
 };
-use crate::{program::Cluster, upgrade::lower_the_level, wait::wait_for};
+use crate::wait::wait_for;
 
 const RECORD: &str = r#"{"records": [{"value": 1}]}"#;
 
@@ -85,23 +85,6 @@ fn a_large_job_is_locked_only_for_a_worker_that_has_its_memory() {
         }
     });
     assert_eq!(metric("chronik_share_acquired_records_total "), 4);
-}
-
-#[test]
-fn requests_need_a_finished_upgrade() {
-    let http = Http::new();
-    let cluster = Cluster::start_single("http-upgrade", &[&http.setting()]);
-    tokio::runtime::Runtime::new().unwrap().block_on(lower_the_level(&cluster));
-    cluster.expect("doctor", 0, "the upgrade is not finished");
-    http.refused("POST /topics/t", RECORD, 503, "finish-upgrade");
-    http.refused("GET /", "", 503, "finish-upgrade");
-
-    cluster.run("cluster finish-upgrade --yes");
-    wait_for(
-        "the proxy stores",
-        || http.send("POST /topics/t", RECORD).status,
-        |status| *status == 200,
-    );
 }
 
 #[test]

@@ -10,10 +10,7 @@ use super::{
     queues::{depth, receive, settle},
     start, start_three, values,
 };
-use crate::{
-    identity_provider::IdentityProvider, program::Cluster, upgrade::lower_the_level_to,
-    wait::wait_for,
-};
+use crate::{identity_provider::IdentityProvider, program::Cluster, wait::wait_for};
 
 fn receive_all(http: &Http, count: usize) -> Vec<Value> {
     let mut jobs = Vec::new();
@@ -188,28 +185,4 @@ fn a_delay_outlives_a_restart() {
     cluster.wait_until_healthy();
     assert_eq!(values(&receive(&http, "max_records=2&timeout=30000")), json!([1]));
     assert_eq!(depth(&http), [0, 1, 1]);
-}
-
-#[test]
-fn a_receipt_from_before_the_end_of_an_upgrade_stays_valid() {
-    let http = Http::new();
-    let cluster = Cluster::start_single("http-lock-upgrade", &[&http.setting()]);
-    tokio::runtime::Runtime::new().unwrap().block_on(lower_the_level_to(&cluster, 12));
-    cluster.expect("doctor", 0, "the upgrade is not finished");
-    http.write("t", 0..3, 1);
-
-    let old = receive(&http, "max_records=2&timeout=30000");
-    settle(&http, "accept", &[&old[0]], 204);
-    let delayed = json!({"receipts": [old[1]["receipt"]], "delay_ms": 5}).to_string();
-    http.refused("POST /queues/q/release", &delayed, 422, "finish-upgrade");
-    http.refused("GET /queues/q/topics/t", "", 503, "finish-upgrade");
-    let with_headers = "config set group/q errors.deadletterqueue.copy.headers.enable=true";
-    cluster.expect(with_headers, 1, "finish-upgrade");
-
-    cluster.run("cluster finish-upgrade --yes");
-    cluster.run(with_headers);
-    let new = receive(&http, "max_records=2&timeout=30000");
-    assert_eq!(values(&new), json!([2]));
-    settle(&http, "accept", &[&old[1], &new[0]], 204);
-    assert_eq!(depth(&http), [0, 0, 0]);
 }

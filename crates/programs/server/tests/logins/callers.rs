@@ -7,7 +7,6 @@ use serde_json::{Value, json};
 use super::consoles::{Consoles, Origin, PASSWORD};
 use crate::{
     program::free_port,
-    upgrade::lower_the_level,
     wait::{wait_for, wait_for_text},
 };
 
@@ -84,17 +83,6 @@ fn rights_quotas_and_the_audit_log_have_the_address_of_the_browser() {
     wait_for_text("the error", "max.connections.per.ip", || {
         consoles.send_from(limited, 1, &cookie, "/topics/t/records", None).json().to_string()
     });
-
-    // Brokers of the previous release accept no callers, and see the address of the node.
-    tokio::runtime::Runtime::new().unwrap().block_on(lower_the_level(&consoles.cluster));
-    let of_upgrade = consoles.log_in(1, "ann");
-    let statuses = || write_and_read(&consoles, DENIED, &of_upgrade);
-    wait_for("the console logs in at the listeners", statuses, |seen| *seen == [200; 4]);
-    for command in ["cluster finish-upgrade --dry-run", "doctor"] {
-        consoles.cluster.expect(command, 0, "deny User:ann read topic:t from 127.0.0.2");
-    }
-    consoles.cluster.run("cluster finish-upgrade --yes");
-    wait_for("the denial applies again", statuses, |seen| *seen == [403; 4]);
 }
 
 #[test]

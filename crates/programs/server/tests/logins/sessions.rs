@@ -7,7 +7,6 @@ use serde_json::json;
 use super::consoles::{Consoles, NODES, PASSWORD, cookie_of};
 use crate::{
     identity_provider::IdentityProvider,
-    upgrade::lower_the_level,
     wait::{wait_for, wait_until},
 };
 
@@ -41,7 +40,7 @@ fn a_session_outlasts_nodes_and_ends_everywhere() {
 }
 
 #[test]
-fn a_login_works_on_one_node_without_a_quorum_and_during_an_upgrade() {
+fn a_login_works_on_one_node_without_a_quorum() {
     let mut consoles = Consoles::with_passwords("sessions-local");
     let shared = consoles.log_in(2, "ann");
     assert_eq!(consoles.users(&shared), ["ann"; 3]);
@@ -61,22 +60,6 @@ fn a_login_works_on_one_node_without_a_quorum_and_during_an_upgrade() {
     assert!(elsewhere["error"].as_str().unwrap().contains("only on node 1"), "{elsewhere}");
     assert_eq!(consoles.log_out(1, &local).status, 200);
     assert_eq!(consoles.user(1, &local), "");
-
-    tokio::runtime::Runtime::new().unwrap().block_on(lower_the_level(&consoles.cluster));
-    assert_eq!(consoles.users(&consoles.log_in(2, "ann")), ["", "ann", ""]);
-    consoles.cluster.run("cluster finish-upgrade --yes");
-    wait_for(
-        "logins are shared",
-        || consoles.users(&consoles.log_in(2, "ann")),
-        |seen| *seen == ["ann"; 3],
-    );
-
-    // Alone, a node cannot know whether the others have finished the upgrade and stored the session.
-    tokio::runtime::Runtime::new().unwrap().block_on(lower_the_level(&consoles.cluster));
-    assert_eq!(consoles.log_out(1, &shared).status, 200);
-    consoles.cluster.kill(2);
-    consoles.cluster.kill(3);
-    wait_for("no logout is confirmed", || consoles.log_out(1, &shared).status, |seen| *seen == 503);
 }
 
 #[test]

@@ -1,13 +1,7 @@
 //! Wrong addresses, logins and names, missing rights, and a cluster without the feature.
 
-use chronik_client::{Client, ConnectionOptions, Options};
-use chronik_env::Env;
-use chronik_protocol::messages::{FeatureUpdateKey, UpdateFeaturesRequest};
-use chronik_types::HostPort;
-
 use super::{Site, start_pair};
 use crate::program::free_port;
-use crate::wait::TIMEOUT;
 
 const PASSWORD: &str = "password-of-the-mirror";
 
@@ -139,24 +133,4 @@ fn changes_need_alter_on_the_cluster_and_a_loss_of_that_right_is_announced() {
         "User:mirror may not alter this cluster",
     );
     local.run(&format!("-P user mirror create old {from} --no-acls"));
-}
-
-#[tokio::test]
-async fn a_mirror_needs_a_finished_upgrade() {
-    let (_source, local) = start_pair("upgrade");
-    let bootstrap = vec![HostPort::parse(&local.node.address).unwrap()];
-    let options = Options { bootstrap, connection: ConnectionOptions::new("test", TIMEOUT) };
-    let client = Client::connect(&Env::real(), options).await.unwrap();
-    let update = FeatureUpdateKey {
-        feature: "chronik.metadata.version".into(),
-        max_version_level: 6,
-        upgrade_type: 2,
-        ..Default::default()
-    };
-    let request = UpdateFeaturesRequest { feature_updates: vec![update], ..Default::default() };
-    assert_eq!(client.call(&request).await.unwrap().decode().unwrap().error_code, 0);
-    local.retry_until("mirror check --from source", "the upgrade of this cluster is not finished");
-    local.expect("mirror create old --from source --no-check", 1, "finish-upgrade");
-    local.run("cluster finish-upgrade --yes");
-    local.expect("mirror create old --from source", 0, "Created mirror old");
 }

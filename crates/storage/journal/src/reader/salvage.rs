@@ -33,7 +33,7 @@ impl FileReader {
         let difference = salted(header.salt, &directory) ^ header.directory_crc;
         let directory = corrected(directory, difference, CORRECTED_DIRECTORY_BYTES);
         let Some(directory) = directory else { return Ok(None) };
-        let Some((mut entries, layout)) = self.decode_directory(&header, &directory) else {
+        let Some(mut entries) = self.decode_directory(&header, &directory) else {
             return Ok(None);
         };
 
@@ -44,7 +44,7 @@ impl FileReader {
             located.payload =
                 corrected(payload, difference, CORRECTED_PAYLOAD_BYTES).unwrap_or_default();
         }
-        Ok(Some(ReadGroup { header, entries, layout, bytes }))
+        Ok(Some(ReadGroup { header, entries, bytes }))
     }
 
     /// Tries each value of each byte, because the CRC does not cover the whole header.

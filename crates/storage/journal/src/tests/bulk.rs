@@ -3,11 +3,10 @@
 use chronik_env::CrashKind;
 
 use super::harness::{TestJournal, append, batch};
-use crate::{JournalFormat, JournalRecord, LogId, StepOutcome, WriteClass};
+use crate::{JournalRecord, LogId, StepOutcome, WriteClass};
 
 fn journal() -> (TestJournal, [LogId; 2]) {
     let mut test = TestJournal::new(1);
-    test.options.format = JournalFormat::V3;
     test.options.file_bytes = 4 << 20;
     test.options.first_file_bytes = 4 << 20;
     test.options.max_bytes = 16 << 20;

@@ -6,9 +6,9 @@ use std::path::PathBuf;
 use chronik_env::{CrashKind, Disk as _, OpenMode};
 
 use super::harness::{TestJournal, append, batch};
-use crate::{
-    Damage, InspectItem, JournalFormat, JournalOpenError, LogId, SkipPlan, inspect, skip_damage,
-};
+use crate::file_header::{FileHeader, HeaderBlock, read_block};
+use crate::reader::read_first_block;
+use crate::{Damage, InspectItem, JournalOpenError, LogId, SkipPlan, inspect, skip_damage};
 
 /// Each record has a group of two blocks, after the header block of its file.
 const GROUP_BYTES: u64 = 8_192;
@@ -26,14 +26,28 @@ fn write(test: &mut TestJournal, log: LogId, offsets: std::ops::Range<i64>) {
 }
 
 /// Two files with three records each. The second run has not ended.
-fn two_files(format: JournalFormat) -> (TestJournal, LogId) {
+fn two_files() -> (TestJournal, LogId) {
     let mut test = TestJournal::new(1);
-    test.options.format = format;
     test.reopen(CrashKind::Process);
     let log = test.new_log();
     write(&mut test, log, 0..3);
     test.reopen(CrashKind::Process);
     write(&mut test, log, 3..6);
+    (test, log)
+}
+
+/// The same with the headers of an earlier release.
+fn two_files_of(version: u32) -> (TestJournal, LogId) {
+    let (test, log) = two_files();
+    for path in [file(0), file(1)] {
+        let block = read_first_block(&test.disk, &path).unwrap();
+        let HeaderBlock::Valid(header) = read_block(&block) else { panic!("{path:?}") };
+        let earlier = FileHeader { version, ..header }.encode();
+
+        let written = test.disk.open(&path, OpenMode::READ_WRITE).unwrap();
+        written.write_all_at(&[IoSlice::new(&earlier)], 0).unwrap();
+        written.sync_data().unwrap();
+    }
     (test, log)
 }
 
@@ -76,7 +90,7 @@ fn a_shortened_file_has_all_records_or_is_damaged() {
     let records_end = HEADER_BYTES + 3 * GROUP_BYTES;
     for end in ENDINGS {
         for bytes in (HEADER_BYTES..records_end + 3 * 4_096).step_by(1_024) {
-            let (mut test, log) = two_files(JournalFormat::V5);
+            let (mut test, log) = two_files();
             end(&mut test);
             shorten(&test, bytes);
 
@@ -91,9 +105,9 @@ fn a_shortened_file_has_all_records_or_is_damaged() {
 
 #[test]
 fn a_missing_newest_file_is_damage_in_each_format() {
-    for format in [JournalFormat::V1, JournalFormat::V4, JournalFormat::V5] {
+    for version in [1, 4, 5] {
         for bytes in [None, Some(0), Some(100)] {
-            let (test, log) = two_files(format);
+            let (test, log) = two_files_of(version);
             test.disk.crash(CrashKind::Process);
             match bytes {
                 Some(bytes) => shorten(&test, bytes),
@@ -106,7 +120,7 @@ fn a_missing_newest_file_is_damage_in_each_format() {
 
 #[test]
 fn zeros_in_place_of_the_last_groups_of_a_closed_file_are_damage() {
-    let (mut test, log) = two_files(JournalFormat::V4);
+    let (mut test, log) = two_files_of(4);
     test.shutdown();
     let position = HEADER_BYTES + 2 * GROUP_BYTES;
     let newest = test.disk.open(&file(1), OpenMode::READ_WRITE).unwrap();
@@ -117,18 +131,18 @@ fn zeros_in_place_of_the_last_groups_of_a_closed_file_are_damage() {
 #[test]
 fn only_a_journal_of_an_earlier_release_opens_without_its_mark() {
     let mark = PathBuf::from("/data/journal/end");
-    let (test, log) = two_files(JournalFormat::V4);
+    let (test, log) = two_files_of(4);
     remove(&test, &mark);
     assert_eq!(outcome(&test, log), Ok(6));
 
-    let (test, log) = two_files(JournalFormat::V5);
+    let (test, log) = two_files();
     remove(&test, &mark);
     assert_eq!(outcome(&test, log), Err(Damage::Missing { file: 3 }));
 }
 
 #[test]
 fn a_truncation_by_an_earlier_release_is_no_damage() {
-    let (test, log) = two_files(JournalFormat::V4);
+    let (test, log) = two_files_of(4);
     shorten(&test, HEADER_BYTES + 3 * GROUP_BYTES);
     assert_eq!(outcome(&test, log), Ok(6));
 }
@@ -136,7 +150,7 @@ fn a_truncation_by_an_earlier_release_is_no_damage() {
 #[test]
 fn a_damaged_mark_costs_nothing() {
     for at in 0..64 {
-        let (mut test, log) = two_files(JournalFormat::V5);
+        let (mut test, log) = two_files();
         test.reopen(CrashKind::PowerCut);
         test.disk.flip_bits("/data/journal/end".as_ref(), at, 1).unwrap();
         assert_eq!(outcome(&test, log), Ok(6));
@@ -153,7 +167,7 @@ fn after_a_skip_each_recovery_has_the_same_gap_and_the_later_records() {
     ];
     for (lose, remaining) in losses {
         for end in [ENDINGS[0], ENDINGS[1], ENDINGS[3]] {
-            let (mut test, log) = two_files(JournalFormat::V5);
+            let (mut test, log) = two_files();
             end(&mut test);
             lose(&test);
             let plan = SkipPlan::new(&test.disk, &test.options, &|_| Ok([].into())).unwrap();
@@ -196,7 +210,7 @@ fn an_earlier_snapshot_is_damage_until_it_is_skipped() {
     // The snapshot lacks one group, several, or whole files.
     for later in [1, 2, 9] {
         for end in [None, Some(ENDINGS[0]), Some(ENDINGS[3])] {
-            let (mut test, log) = two_files(JournalFormat::V5);
+            let (mut test, log) = two_files();
             if let Some(end) = end {
                 end(&mut test);
             }
@@ -226,7 +240,7 @@ fn an_earlier_snapshot_is_damage_until_it_is_skipped() {
 
 #[test]
 fn a_journal_without_files_continues_above_the_durable_group() {
-    let (mut test, _) = two_files(JournalFormat::V5);
+    let (mut test, _) = two_files();
     restore(&mut test, &[]);
     test.reopen(CrashKind::PowerCut);
     let log = test.new_log();

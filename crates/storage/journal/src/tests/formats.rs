@@ -15,8 +15,8 @@ use crate::file_header::{FileHeader, HEADER_BYTES, HeaderBlock, VERSION, read_bl
 use crate::frame::{FRAME_BYTES, FrameHeader};
 use crate::group::GroupBuilder;
 use crate::{
-    Damage, FlushRecord, JournalCompression, JournalFormat, JournalRecord, LogId, Lsn,
-    check_format, entry, skip_damage,
+    Damage, FlushRecord, JournalCompression, JournalRecord, LogId, Lsn, check_format, entry,
+    skip_damage,
 };
 
 const LOG: LogId = LogId(7);
@@ -189,7 +189,6 @@ fn version_4_matches_its_golden_file() {
     let records = [append(0, batch(0, 3)), append(1, batch(1, 3_000))];
     let mut builder =
         GroupBuilder::new(header.sequence, header.salt, HEADER_BYTES, header.first_group);
-    builder.permits_compression = true;
     builder.add_mapping(LOG, PARTITION);
     for record in records.clone() {
         let compressed = crate::compression::Compressor::default().compress(&record);
@@ -218,31 +217,8 @@ fn version_5_matches_its_golden_file() {
 }
 
 #[test]
-fn a_file_of_an_earlier_version_gets_no_compressed_batch() {
-    let mut test = TestJournal::new(1);
-    test.options.format = JournalFormat::V3;
-    test.options.compression = JournalCompression::Always;
-    test.reopen(CrashKind::PowerCut);
-    let log = test.new_log();
-
-    let records: Vec<_> = (0..10).map(|offset| append(offset, batch(offset, 10_000))).collect();
-    for record in records.clone() {
-        test.submit(log, vec![record]);
-        test.step();
-        test.journal().raise_format(JournalFormat::V4);
-        let stats = test.journal().stats();
-        assert_eq!(stats.saved_bytes > 0, stats.files_begun > 1);
-    }
-    assert!(test.journal().stats().saved_bytes > 0);
-
-    let recovered = test.reopen(CrashKind::PowerCut).logs.remove(&log).unwrap();
-    assert!(recovered.records.into_iter().map(|(_, record)| record).eq(records));
-}
-
-#[test]
 fn a_batch_that_was_damaged_before_its_compression_can_be_skipped() {
     let mut test = TestJournal::new(1);
-    test.options.format = JournalFormat::V4;
     test.options.compression = JournalCompression::Always;
     test.reopen(CrashKind::PowerCut);
     let log = test.new_log();
@@ -282,21 +258,16 @@ fn a_short_flush_record_is_not_taken_for_a_long_one_of_the_same_length() {
 }
 
 #[test]
-fn the_previous_release_can_read_new_files_until_the_upgrade_is_finished() {
-    let mut test = journal_with(1, &group(&records(Offset(9), PURGED), long));
-    assert_eq!(next_version(&mut test), 1);
-    for format in [JournalFormat::V2, JournalFormat::V3, JournalFormat::V4, JournalFormat::V5] {
-        test.options.format = format;
-        assert_eq!(next_version(&mut test), format as u32);
-        test.options.format = JournalFormat::V1;
-        assert_eq!(next_version(&mut test), format as u32);
+fn a_journal_of_each_earlier_version_continues_in_the_current_one() {
+    for version in 1..VERSION {
+        let mut test = journal_with(version, &group(&records(Offset(9), PURGED), long));
+        let is_earlier = |test: &TestJournal| {
+            crate::has_only_earlier_files(&test.disk, &test.options.dir).unwrap()
+        };
+        assert!(is_earlier(&test));
+        assert_eq!(next_version(&mut test), VERSION);
+        assert!(!is_earlier(&test));
     }
-}
-
-#[test]
-fn a_journal_in_the_short_layout_continues_in_a_version_that_older_releases_refuse() {
-    let mut test = journal_with(1, &group(&records(Offset::ZERO, Purged::default()), short));
-    assert_eq!(next_version(&mut test), 2);
 }
 
 #[test]

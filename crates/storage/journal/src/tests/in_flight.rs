@@ -8,15 +8,12 @@ use parking_lot::Mutex;
 
 use super::harness::{TestJournal, append, batch};
 use crate::file_header::{GROUPS_IN_FLIGHT_MAX, HEADER_BYTES};
-use crate::{
-    GroupWrite, InspectItem, JournalFormat, JournalOpenError, LogId, StepOutcome, inspect,
-};
+use crate::{GroupWrite, InspectItem, JournalOpenError, LogId, StepOutcome, inspect};
 
 const FIRST_FILE: &str = "/data/journal/0000000000.journal";
 
-fn journal(format: JournalFormat) -> (TestJournal, LogId) {
+fn journal() -> (TestJournal, LogId) {
     let mut test = TestJournal::new(1);
-    test.journal().raise_format(format);
     let log = test.new_log();
     (test, log)
 }
@@ -27,36 +24,15 @@ fn begin(test: &mut TestJournal, log: LogId, offset: i64) -> Option<GroupWrite> 
 }
 
 #[test]
-fn only_the_newest_format_has_several_groups_in_flight() {
-    for (format, limit) in [(JournalFormat::V2, 1), (JournalFormat::V3, GROUPS_IN_FLIGHT_MAX)] {
-        let (mut test, log) = journal(format);
-        let writes: Vec<_> = (0..9).filter_map(|offset| begin(&mut test, log, offset)).collect();
-        assert_eq!(writes.len(), limit);
-    }
-}
-
-#[test]
-fn several_groups_are_in_flight_as_soon_as_the_format_has_risen() {
-    let mut test = TestJournal::new(1);
-    test.options.file_bytes = 1 << 20;
-    test.options.max_bytes = 4 << 20;
-    test.reopen(CrashKind::PowerCut);
-    let log = test.new_log();
-    test.submit(log, vec![append(0, batch(0, 10))]);
-    test.step();
-
-    test.journal().raise_format(JournalFormat::V4);
-    for write in [1, 2].map(|offset| begin(&mut test, log, offset).unwrap()) {
-        test.writer.finish(write);
-    }
-
-    assert!(test.writer.files.live.iter().all(|file| file.bytes == test.options.first_file_bytes));
-    assert_eq!(test.reopen(CrashKind::PowerCut).logs[&log].records.len(), 3);
+fn the_groups_in_flight_are_limited() {
+    let (mut test, log) = journal();
+    let writes: Vec<_> = (0..9).filter_map(|offset| begin(&mut test, log, offset)).collect();
+    assert_eq!(writes.len(), GROUPS_IN_FLIGHT_MAX);
 }
 
 #[test]
 fn a_synced_group_waits_for_the_earlier_one_whose_stall_stays_visible() {
-    let (mut test, log) = journal(JournalFormat::V3);
+    let (mut test, log) = journal();
     let first = begin(&mut test, log, 0).unwrap();
     let since = test.journal().stats().writing_since;
     test.clock.advance(std::time::Duration::from_secs(1));
@@ -72,7 +48,7 @@ fn a_synced_group_waits_for_the_earlier_one_whose_stall_stays_visible() {
 #[test]
 #[should_panic(expected = "is out of order")]
 fn a_group_that_overtakes_another_one_fails_an_assertion() {
-    let (mut test, log) = journal(JournalFormat::V3);
+    let (mut test, log) = journal();
     let _first = begin(&mut test, log, 0).unwrap();
     let second = begin(&mut test, log, 1).unwrap();
 
@@ -82,7 +58,7 @@ fn a_group_that_overtakes_another_one_fails_an_assertion() {
 
 #[test]
 fn a_shutdown_seals_the_journal_after_the_groups_in_flight() {
-    let (mut test, log) = journal(JournalFormat::V3);
+    let (mut test, log) = journal();
     let write = begin(&mut test, log, 0).unwrap();
     test.journal().shutdown();
     assert_eq!(test.writer.step(), StepOutcome::Idle);
@@ -94,7 +70,7 @@ fn a_shutdown_seals_the_journal_after_the_groups_in_flight() {
 #[test]
 fn an_invalid_group_is_damage_only_if_a_later_one_names_it_as_durable() {
     for has_proof in [false, true] {
-        let (mut test, log) = journal(JournalFormat::V3);
+        let (mut test, log) = journal();
         let writes = [0, 1].map(|offset| begin(&mut test, log, offset).unwrap());
         for write in writes {
             test.writer.finish(write);
@@ -124,7 +100,7 @@ fn an_invalid_group_is_damage_only_if_a_later_one_names_it_as_durable() {
 
 #[test]
 fn the_start_of_a_file_counts_as_a_write_that_can_stall() {
-    let (mut test, log) = journal(JournalFormat::V3);
+    let (mut test, log) = journal();
     let journal = test.journal();
     let seen = Arc::new(Mutex::new(Vec::new()));
     let calls = Arc::clone(&seen);

@@ -202,7 +202,7 @@ fn adopt(
     let end = offsets.end();
     let reservation =
         target.journal.reserve_for_reclaim(written.tail.bytes(flushed_end, end)).ok()?;
-    let records = written.state_records(target, offsets, epochs, Lsn::ZERO);
+    let records = written.state_records(offsets, epochs, Lsn::ZERO);
 
     // Cached appends are acknowledged already. The source journals them, because the target can hang.
     source.journal_withheld(log.class, written);

@@ -40,7 +40,7 @@ impl SharedVolume {
         if !is_idle || !is_small {
             return None;
         }
-        let records = written.state_records(self, offsets, epochs, written.lsns.durable);
+        let records = written.state_records(offsets, epochs, written.lsns.durable);
         let ticket = self.submit_records(log.class, written, records).ok()?;
         written.tickets.on_copy(ticket);
         written.compaction.journaled =
@@ -56,15 +56,17 @@ impl SharedVolume {
 }
 
 impl WrittenLog {
-    /// The records from which recovery gets the whole log. They replace those up to `lsn` in the journal of `volume`.
+    /// The records from which recovery gets the whole log. They replace those up to `lsn`.
     pub(crate) fn state_records(
         &self,
-        volume: &SharedVolume,
         offsets: &Offsets,
         epochs: &LeaderEpochs,
         lsn: Lsn,
     ) -> Vec<JournalRecord> {
-        let (start, flushed_end, end) = (offsets.start(), self.segments.end(), offsets.end());
+        let start = offsets.start();
+        let flushed_end = self.segments.end();
+        let end = offsets.end();
+
         let mut records = vec![JournalRecord::Flushed(FlushRecord {
             lsn,
             start: start.min(flushed_end),
@@ -82,7 +84,7 @@ impl WrittenLog {
         if start > flushed_end {
             records.push(JournalRecord::StartOffset { start });
         }
-        if offsets.high_watermark() > flushed_end && volume.stores_high_watermarks() {
+        if offsets.high_watermark() > flushed_end {
             records.push(JournalRecord::HighWatermark { offset: offsets.high_watermark() });
         }
         records

@@ -56,13 +56,6 @@ pub enum SeparationError {
 }
 
 impl Storage {
-    /// Whether the primary volume has the directory of a log in `dir`.
-    #[must_use]
-    pub fn shares_logs_in(&self, dir: &Path) -> bool {
-        let dirs = &self.primary.shared.dirs;
-        dirs.names().iter().any(|name| dirs.find(name).is_some_and(|log| log.parent() == Some(dir)))
-    }
-
     /// Gives the data directory `dir` its own journal (steps 1 to 3); [`Storage::open_volume`] must follow. If other
     /// tasks can open logs meanwhile, `dir` must have no log. Blocks.
     ///

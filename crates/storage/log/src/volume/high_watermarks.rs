@@ -10,11 +10,11 @@
 use std::sync::atomic::Ordering;
 use std::sync::{Arc, Weak};
 
-use chronik_journal::{JournalFormat, JournalRecord, WriteClass};
+use chronik_journal::{JournalRecord, WriteClass};
 use parking_lot::Mutex;
 
 use crate::log::Log;
-use crate::volume::{SharedVolume, Volume, record_bytes_max};
+use crate::volume::{Volume, record_bytes_max};
 
 /// The logs whose high watermark has advanced since it was journaled.
 #[derive(Default)]
@@ -40,7 +40,7 @@ impl UnstoredHighWatermark {
 
         let mut state = log.lock();
         let record = JournalRecord::HighWatermark { offset: state.offsets.high_watermark() };
-        let is_open = !state.closed && log.shared.stores_high_watermarks();
+        let is_open = !state.closed;
         let Some(written) = state.written.as_mut().filter(|_| is_open) else { return };
 
         // Withheld appends would have to be journaled first, which writes them twice.
@@ -68,7 +68,7 @@ impl Log {
     /// Journals the high watermark before a stop, if it has advanced. The withheld appends must be journaled.
     pub(crate) fn store_last_high_watermark(&self) {
         let is_unstored = self.is_high_watermark_unstored.load(Ordering::Acquire);
-        if !is_unstored || !self.shared.stores_high_watermarks() {
+        if !is_unstored {
             return;
         }
 
@@ -79,12 +79,5 @@ impl Log {
         if let (Ok(reservation), Some(written)) = (reservation, &mut state.written) {
             self.shared.submit(reservation, self.class, written, vec![record]);
         }
-    }
-}
-
-impl SharedVolume {
-    /// Whether all releases that can open the journal know the entry of a high watermark.
-    pub(crate) fn stores_high_watermarks(&self) -> bool {
-        self.journal.format() >= JournalFormat::V5
     }
 }

@@ -90,10 +90,7 @@ pub(super) async fn grant(context: &Context, args: &GrantArgs) -> Result<()> {
     let acls = grant.entries();
     // The grant itself reports a failed connection, and its dry run needs no cluster.
     let warnings = match context.client().await {
-        Ok(client) => {
-            acls::check_principals(&client, &acls).await?;
-            warnings::of_grant(&client, &acls).await
-        }
+        Ok(client) => warnings::of_grant(&client, &acls).await,
         Err(_) => warnings::of_spelling(&acls),
     };
     if args.options.dry_run {

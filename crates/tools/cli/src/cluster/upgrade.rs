@@ -2,11 +2,7 @@
 
 mod stored_minimum;
 
-use chronik_admin::{
-    acls::review::{self, Notice},
-    explanation::explain,
-    versions::{self, Feature, NodeVersion, Versions},
-};
+use chronik_admin::versions::{self, Feature, NodeVersion, Versions};
 use chronik_client::{Client, Error};
 use chronik_types::ErrorCode;
 use clap::Args;
@@ -16,7 +12,6 @@ use crate::{
     context::Context,
     exit::Exit,
     failure::{Failure, Result},
-    output::warn,
 };
 
 const NODES: [Column<NodeVersion>; 2] = [
@@ -89,7 +84,6 @@ pub(super) async fn finish(context: &Context, args: &FinishArgs) -> Result<()> {
     let change = |one: &Feature| format!("{} from {} to {}", one.name, one.level, one.supported);
     let changes = versions.pending().map(change).collect::<Vec<_>>().join(", ");
     raise(&client, &versions, true).await?;
-    warn(&entries_to_review(&client).await);
     let minimum = stored_minimum::predict(&client, &versions).await;
     if args.dry_run {
         let effect = stored_minimum::dry_run(context, &client, minimum.as_ref()).await?;
@@ -107,17 +101,6 @@ pub(super) async fn finish(context: &Context, args: &FinishArgs) -> Result<()> {
     raise(&client, &versions, false).await?;
     let result = stored_minimum::await_result(context, &client, minimum.as_ref()).await?;
     context.output.message(&format!("Raised {changes}. The upgrade is finished.\n{result}"))
-}
-
-/// The end of an upgrade changes the effect of some stored entries.
-async fn entries_to_review(client: &Client) -> Vec<String> {
-    match review::read(client).await {
-        Ok(notices) => notices.iter().map(Notice::text).collect(),
-        Err(error) => {
-            let cause = explain(error).message;
-            vec![format!("could not check which access control entries begin to apply ({cause}).")]
-        }
-    }
 }
 
 async fn raise(client: &Client, versions: &Versions, validate_only: bool) -> Result<()> {

@@ -84,7 +84,7 @@ fn lifecycle_finding(probe: &Probe) -> Option<String> {
     Some(format!("a bucket with versioning needs a lifecycle rule for {url}/{folder}/. {text}"))
 }
 
-/// Older nodes have no store, and other checks report unreachable brokers.
+/// Kafka has no such store, and other checks report unreachable brokers.
 fn is_unexpected(error: &chronik_client::Error) -> bool {
     match error.code() {
         Some(ErrorCode::UnsupportedVersion) => false,

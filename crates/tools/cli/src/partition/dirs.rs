@@ -316,9 +316,6 @@ async fn request(
                 ErrorCode::InvalidReplicaAssignment => failure.help(format!(
                     "{to} is cordoned; remove it from cordoned.log.dirs of broker/{node} first"
                 )),
-                ErrorCode::UnsupportedVersion => {
-                    failure.help("finish the upgrade first: chronik cluster finish-upgrade")
-                }
                 _ => failure,
             });
         }

@@ -114,7 +114,6 @@ async fn add(
 
     let client = view.client().await?;
     let added = grant.entries();
-    acls::check_principals(client, &added).await?;
     intent.warnings = warnings::of_grant(client, &added).await;
     if intent.is_dry_run {
         return Ok(Json(intent.done()));

@@ -9,21 +9,17 @@ use axum::http::StatusCode;
 use base64::{Engine as _, engine::general_purpose::STANDARD};
 use chronik_security::{
     Caller, Credential, Principal,
-    sasl::{
-        ClientCredentials, HttpLogin, LoginError, Mechanism, SaltedPassword, ScramCredential,
-        ScramMechanism, salt_password,
-    },
+    sasl::{HttpLogin, LoginError, Mechanism, ScramCredential, ScramMechanism, salt_password},
 };
 use chronik_types::Secret;
 use serde::{Deserialize, Serialize};
 
 use super::{
     state::{derive_text, random_text},
-    store::{AcceptedToken, SessionStore},
+    store::SessionStore,
 };
 use crate::{
     failure::{ApiError, Result},
-    own_node::ListenerLogin,
     provider::Tokens,
 };
 
@@ -38,12 +34,6 @@ pub(crate) enum Proof {
     Token { token: String, expiry_ms: i64 },
     /// The tokens of a login at the identity provider.
     Provider(Tokens),
-}
-
-/// The user of a proof that is still valid.
-pub(crate) struct ProvenUser {
-    pub caller: Caller,
-    pub login: ListenerLogin,
 }
 
 impl Proof {
@@ -95,26 +85,14 @@ impl Proof {
         address: IpAddr,
         mechanisms: &[Mechanism],
         store: &dyn SessionStore,
-    ) -> Result<ProvenUser> {
-        let with_password = |credential, mechanism, password, salted_password| {
-            let principal = Principal::authenticated(user).ok()?;
-            let credentials = ClientCredentials { mechanism, user: user.to_owned(), password };
-            mechanisms.contains(&mechanism).then_some(ProvenUser {
-                caller: Caller { principal, address, credential },
-                login: ListenerLogin { credentials, salted_password, listener: None },
-            })
-        };
-
-        let proven = match self {
+    ) -> Result<Caller> {
+        let (credential, mechanism) = match self {
             Self::Plain { fingerprint: at_login } => {
-                let mut passwords = store.plain_passwords(user).into_iter();
-                let unchanged = passwords.find(|now| fingerprint(user, now) == *at_login);
-                with_password(
-                    Credential::Static,
-                    Mechanism::Plain,
-                    unchanged.ok_or_else(user_changed)?,
-                    None,
-                )
+                let passwords = store.plain_passwords(user);
+                if !passwords.iter().any(|now| fingerprint(user, now) == *at_login) {
+                    return Err(user_changed());
+                }
+                (Credential::Static, Mechanism::Plain)
             }
             Self::Scram { mechanism, salted_password } => {
                 let mechanism = ScramMechanism::from_code(*mechanism).ok_or_else(user_changed)?;
@@ -123,22 +101,21 @@ impl Proof {
                 if !stored.is_some_and(|stored| fits(mechanism, &salted, &stored)) {
                     return Err(user_changed());
                 }
-
-                let salted = Some(SaltedPassword::new(salted));
-                with_password(
-                    Credential::Scram(mechanism),
-                    Mechanism::Scram(mechanism),
-                    Secret::new(""),
-                    salted,
-                )
+                (Credential::Scram(mechanism), Mechanism::Scram(mechanism))
             }
             Self::Token { token, .. } | Self::Provider(Tokens { access: token, .. }) => {
-                let token = Secret::new(token);
-                let accepted = store.verify_token(token.clone()).await?;
-                Some(with_token(accepted.map_err(|error| self.refused(&error))?, token, address))
+                let verified = store.verify_token(Secret::new(token)).await?;
+                let HttpLogin { principal, credential } =
+                    verified.map_err(|error| self.refused(&error))?;
+                return Ok(Caller { principal, address, credential });
             }
         };
-        proven.ok_or_else(user_changed)
+
+        if !mechanisms.contains(&mechanism) {
+            return Err(user_changed());
+        }
+        let principal = Principal::authenticated(user).map_err(|_| user_changed())?;
+        Ok(Caller { principal, address, credential })
     }
 
     /// The error if the node does not accept the token of this proof.
@@ -147,17 +124,6 @@ impl Proof {
             Self::Provider(tokens) if !error.is_temporary() => tokens.rejected(&error.to_string()),
             _ => failed_login(error),
         }
-    }
-}
-
-fn with_token(accepted: AcceptedToken, token: Secret, address: IpAddr) -> ProvenUser {
-    let AcceptedToken { login: HttpLogin { principal, credential }, listener } = accepted;
-    let user = principal.name().to_owned();
-    let credentials =
-        ClientCredentials { mechanism: Mechanism::OAuthBearer, user, password: token };
-    ProvenUser {
-        caller: Caller { principal, address, credential },
-        login: ListenerLogin { credentials, salted_password: None, listener: Some(listener) },
     }
 }
 

@@ -41,14 +41,6 @@ pub enum PutOutcome {
     Outdated,
 }
 
-/// A token that the node has verified.
-pub struct AcceptedToken {
-    /// Its user and its end.
-    pub login: HttpLogin,
-    /// The listener that accepts it.
-    pub listener: String,
-}
-
 /// Keeps sessions, and knows the present credentials of their users.
 pub trait SessionStore: Send + Sync {
     /// The ID of this node.
@@ -68,7 +60,7 @@ pub trait SessionStore: Send + Sync {
         address: IpAddr,
     ) -> NodeResponse<'_, Result<HttpLogin, LoginError>>;
     /// Verifies the token of a session.
-    fn verify_token(&self, token: Secret) -> NodeResponse<'_, Result<AcceptedToken, LoginError>>;
+    fn verify_token(&self, token: Secret) -> NodeResponse<'_, Result<HttpLogin, LoginError>>;
     /// The passwords of a user of PLAIN, from the configuration of each listener.
     fn plain_passwords(&self, user: &str) -> Vec<Secret>;
     /// The credential of a user of SCRAM, from the metadata.

@@ -7,7 +7,6 @@ use std::{
     time::Duration,
 };
 
-use chronik_client::Route;
 use chronik_env::Env;
 use chronik_security::Credential;
 use chronik_types::Monotonic;
@@ -37,8 +36,6 @@ struct ViewKey {
     view_id: Option<String>,
     /// Rights can depend on the address, so a session has a view for each address from which it is used.
     address: IpAddr,
-    /// It changes when an upgrade is finished.
-    is_through_node: bool,
 }
 
 struct CachedView {
@@ -63,7 +60,6 @@ impl Views {
         let key = ViewKey {
             view_id: session.map(|session| session.content.view_id.clone()),
             address: access.caller.address,
-            is_through_node: matches!(access.client.connection.route, Route::Node(_)),
         };
         let version = session.map_or(0, SessionState::version);
         let now = self.env.clock.monotonic();

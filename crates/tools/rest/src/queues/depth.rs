@@ -1,11 +1,8 @@
 //! The depth of a queue.
 
-use std::{slice, sync::Arc};
+use std::slice;
 
-use axum::{
-    Json,
-    extract::{Path, State},
-};
+use axum::{Json, extract::Path};
 use chronik_client::{GroupType, jobs::LedPartitions};
 use chronik_security::acl::Operation;
 use futures_util::future::try_join_all;
@@ -14,7 +11,6 @@ use utoipa::ToSchema;
 
 use super::jobs::of_leader;
 use crate::{
-    Proxy,
     error::{ApiError, Result, code},
     sessions::Session,
 };
@@ -36,16 +32,10 @@ pub(super) struct QueueDepth {
     responses((status = OK, body = QueueDepth))
 )]
 pub(super) async fn count(
-    State(proxy): State<Arc<Proxy>>,
     session: Session,
     Path((group, name)): Path<(String, String)>,
 ) -> Result<Json<QueueDepth>> {
     session.require_on_group(Operation::Describe, &group).await?;
-    if !proxy.cluster.serves_jobs().await {
-        let text =
-            "The depth of a queue needs a finished upgrade: run `chronik cluster finish-upgrade`.";
-        return Err(ApiError::new(code::UNAVAILABLE, text));
-    }
 
     // The leaders would count all records for a consumer group, as they do for a new queue.
     let described = session.client.describe_groups(slice::from_ref(&group)).await?.pop();

@@ -26,7 +26,6 @@ use tokio::{
 };
 
 use super::{
-    before_upgrade,
     connections::Turn,
     jobs::{self, Job, Taken, Unsent},
     settle::Worker,
@@ -52,7 +51,7 @@ const LOAD_WAIT: Duration = Duration::from_millis(800);
 const ROUND_INTERVAL_MAX: Duration = Duration::from_secs(2);
 /// The pause after a round in which another worker was faster.
 const MISS_PAUSE: Duration = Duration::from_millis(20);
-/// The pause after a failed round, and between all rounds before an upgrade is finished.
+/// The pause after a failed round.
 const RETRY_PAUSE: Duration = Duration::from_millis(200);
 
 #[derive(Deserialize, utoipa::IntoParams)]
@@ -200,10 +199,7 @@ impl Receiver {
     async fn ask_all(&mut self, topic: &Topic, first: Option<i32>) {
         let Worker { proxy, session, group, .. } = self.worker.clone();
         self.round = Round::default();
-        let serves_jobs = proxy.cluster.serves_jobs().await;
-        if serves_jobs
-            && let Err(error) = proxy.queues.open.ensure(&session.client, &group, topic).await
-        {
+        if let Err(error) = proxy.queues.open.ensure(&session.client, &group, topic).await {
             return self.round.fail(error);
         }
 
@@ -216,7 +212,7 @@ impl Receiver {
         for led in leaders {
             if self.demand.max_records > 0 && self.asked.insert(led.leader) {
                 let leader = led.leader;
-                let question = ask(self.worker.clone(), led, self.demand, serves_jobs);
+                let question = ask(self.worker.clone(), led, self.demand);
                 self.questions.push(tokio::spawn(question));
                 let _ = timeout(LEADER_TIMEOUT, self.answer_of(leader)).await;
             }
@@ -275,29 +271,16 @@ impl Round {
     }
 }
 
-async fn ask(
-    worker: Worker,
-    led: LedPartitions,
-    demand: Demand,
-    serves_jobs: bool,
-) -> (i32, Taken) {
+async fn ask(worker: Worker, led: LedPartitions, demand: Demand) -> (i32, Taken) {
     let unsent = Unsent::new(worker.clone());
     let mut reservation = worker.proxy.memory.reservation();
-    let result = if serves_jobs {
-        jobs::take(&worker, &led, demand, &mut reservation).await
-    } else {
-        before_upgrade::take(&worker, &led, demand.max_records).await
-    };
+    let result = jobs::take(&worker, &led, demand, &mut reservation).await;
     let taken = result.unwrap_or_else(|error| Taken { failure: Some(error), ..Taken::default() });
     (led.leader, unsent.guard(taken).reserved(reservation))
 }
 
 /// Completes when the next round is due, with a turn if a leader has woken the request.
 async fn next_turn(worker: &Worker, topic: &Topic, pause: Duration) -> Option<Turn> {
-    if !worker.proxy.cluster.serves_jobs().await {
-        sleep(RETRY_PAUSE).await;
-        return None;
-    }
     if !pause.is_zero() {
         sleep(pause).await;
     }

@@ -18,14 +18,12 @@ use serde::{Deserialize, Serialize, de::DeserializeOwned};
 use utoipa::ToSchema;
 
 use super::{
-    before_upgrade,
     receipt::Receipt,
     unconfirmed::{Unconfirmed, unknown_outcome},
 };
 use crate::{
     Proxy, body,
     error::{ApiError, Result, code},
-    forward::Forwarded,
     sessions::Session,
     text::Text,
 };
@@ -71,8 +69,6 @@ pub(super) struct Worker {
     pub proxy: Arc<Proxy>,
     pub session: Session,
     pub group: Arc<str>,
-    /// Whether another node has passed the request on.
-    pub is_forwarded: bool,
 }
 
 #[derive(Deserialize)]
@@ -90,8 +86,7 @@ impl FromRequestParts<Arc<Proxy>> for Worker {
             path.map_err(|error| ApiError::bad_request(error.body_text()))?;
         session.require_on_group(Operation::Read, &group).await?;
 
-        let is_forwarded = parts.extensions.get::<Forwarded>().is_some();
-        Ok(Self { proxy: Arc::clone(proxy), session, group: group.into(), is_forwarded })
+        Ok(Self { proxy: Arc::clone(proxy), session, group: group.into() })
     }
 }
 
@@ -162,26 +157,13 @@ impl Worker {
             return Err(ApiError::new(code::TOO_LARGE, text));
         }
 
-        // Both lists are sorted by node.
-        let mut of_leaders = Vec::new();
-        let mut of_sessions = Vec::new();
-        for receipt in receipts {
-            match receipt {
-                Receipt::OfLeader(receipt) => of_leaders.push(receipt),
-                Receipt::OfSession(receipt) => of_sessions.push(receipt),
-            }
-        }
-        let mut unconfirmed = Unconfirmed::default();
-        if !of_sessions.is_empty() {
-            unconfirmed = before_upgrade::settle(self, &of_sessions, settlement).await?;
-        }
-
+        // The set is sorted by leader.
+        let of_leaders = Vec::from_iter(receipts.into_iter().map(|receipt| receipt.0));
         let mut requests = Vec::new();
         for of_leader in of_leaders.chunk_by(|a, b| a.leader == b.leader) {
             requests.push(self.at_leader(of_leader, settlement));
         }
-        unconfirmed.add(Unconfirmed::of_all(join_all(requests).await));
-        Ok(unconfirmed)
+        Ok(Unconfirmed::of_all(join_all(requests).await))
     }
 
     async fn at_leader(&self, receipts: &[jobs::Receipt], settlement: &Settlement) -> Unconfirmed {

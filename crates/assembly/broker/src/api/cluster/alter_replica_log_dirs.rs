@@ -3,7 +3,6 @@
 use std::collections::BTreeMap;
 use std::path::Path;
 
-use chronik_controller::{OPERATIONS_LEVEL, RECORD_VERSION};
 use chronik_core::audit::{Change, Outcome};
 use chronik_env::NAME_BYTES_MAX;
 use chronik_log::DirMoveError;
@@ -64,10 +63,6 @@ async fn request_move(
                 broker.storage.prefer_dir(name, partition, target);
             }
         })?;
-    // An earlier release would not complete a move that a crash has interrupted.
-    if image.feature(RECORD_VERSION) < Some(OPERATIONS_LEVEL) {
-        return Err(ErrorCode::UnsupportedVersion);
-    }
 
     let replica = format!("{name}-{partition} to {}", target.display());
     let tp = TopicPartition { topic_id: topic.id, partition };

@@ -38,7 +38,6 @@ const CONFIRMATION_LIFETIME: Duration = Duration::from_millis(500);
 struct ShareFetch {
     session: SessionHandle,
     settings: ShareSettings,
-    default_reset: OffsetReset,
     min_bytes: usize,
     budget: FetchBudget,
     partitions: Vec<FetchedPartition>,
@@ -147,10 +146,8 @@ fn begin(
         confirmed_at: None,
     });
     let min_bytes = usize::try_from(request.min_bytes).unwrap_or(0).min(budget.max_bytes);
-    let default_reset =
-        if request.defaults_to_earliest { OffsetReset::Earliest } else { OffsetReset::default() };
     let partitions = partitions.collect();
-    Ok((ShareFetch { session, settings, default_reset, min_bytes, budget, partitions }, applied))
+    Ok((ShareFetch { session, settings, min_bytes, budget, partitions }, applied))
 }
 
 fn budget(ctx: &RequestContext, request: &ShareFetchRequest<'_>) -> Result<FetchBudget, ErrorCode> {
@@ -225,14 +222,13 @@ impl ShareFetch {
 
     /// Acquires the records that are available now. Without any, `latch` opens when there can be some.
     async fn attempt(&mut self, ctx: &RequestContext, latch: &Arc<Latch>, is_last: bool) {
-        let Self { session, settings, default_reset, min_bytes, budget, partitions } = self;
+        let Self { session, settings, min_bytes, budget, partitions } = self;
         let broker = &*ctx.broker;
         let isolation = settings.isolation;
 
         let mut ready = Vec::new();
         for part in partitions {
-            let Some((driver, next)) = part.watch(ctx, session, settings, *default_reset, latch)
-            else {
+            let Some((driver, next)) = part.watch(ctx, session, settings, latch) else {
                 continue;
             };
             match isolation.readable_end(broker, &driver.partition.log).await {
@@ -290,7 +286,6 @@ impl FetchedPartition {
         ctx: &RequestContext,
         session: &SessionHandle,
         settings: &ShareSettings,
-        default_reset: OffsetReset,
         latch: &Arc<Latch>,
     ) -> Option<(Arc<ShareDriver>, Offset)> {
         let broker = &ctx.broker;
@@ -300,8 +295,13 @@ impl FetchedPartition {
         let known = known.filter(|driver| {
             !driver.partition.has_ended() && driver.readiness() != Readiness::Ended(None)
         });
-        let find =
-            || broker.features.queues.driver((&session.group, tp), is_new_reader, default_reset);
+        let find = || {
+            broker.features.queues.driver(
+                (&session.group, tp),
+                is_new_reader,
+                OffsetReset::default(),
+            )
+        };
         let lookup = check_partition(ctx, tp).and_then(|()| known.map_or_else(find, Ok));
         self.error = lookup.as_ref().err().copied().unwrap_or(ErrorCode::None);
 

@@ -41,7 +41,7 @@ pub(crate) async fn handle(
     };
     let requested = topics.clone();
     let client = ctx.mutating_client(WITH_QUOTA_ERROR);
-    let safeguards = safeguards(&broker.options.controller(), &broker.image());
+    let safeguards = safeguards(&broker.options.controller());
     let change = Request::DeleteTopics(DeleteTopics { topics, client, safeguards });
     let (mut response, throttle_time_ms) = ctx.send_limited(change, deadline).await;
     if let Ok(Response::DeleteTopics(Ok(results))) = &mut response {

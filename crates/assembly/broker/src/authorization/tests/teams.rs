@@ -2,10 +2,7 @@
 
 use std::sync::Arc;
 
-use chronik_controller::{
-    AlterRole, CreateAcls, FeatureUpdate, RECORD_VERSION, ROLES_LEVEL, Request, Response,
-    RoleAction, UpdateFeatures,
-};
+use chronik_controller::{AlterRole, CreateAcls, Request, RoleAction};
 use chronik_net::Connection;
 use chronik_protocol::codec::Request as ProtocolRequest;
 use chronik_protocol::header::{decode_response, encode_request};
@@ -14,7 +11,7 @@ use chronik_protocol::messages::{
     FetchRequest, FetchTopic, MetadataRequest,
 };
 use chronik_security::{Groups, Principal};
-use chronik_types::{ErrorCode, TopicPartition};
+use chronik_types::TopicPartition;
 use serde_json::json;
 
 use super::{acls, ask, cluster, creation_of};
@@ -26,11 +23,6 @@ use crate::testing::{Cluster, append, connection_of, send_frame_on};
 /// A broker with these entries, in which the group devs has the role pay.
 async fn with_role(texts: &[&str]) -> Cluster {
     let cluster = cluster(&[]).await;
-    let name = RECORD_VERSION.to_owned();
-    let updates = vec![FeatureUpdate { name, level: ROLES_LEVEL, upgrade_type: 1 }];
-    cluster
-        .controller
-        .handle(Request::UpdateFeatures(UpdateFeatures { updates, validate_only: false }));
     cluster.controller.handle(Request::CreateAcls(CreateAcls { acls: acls(texts) }));
     assert_eq!(ask(&cluster, "admin", 0, &role_creation()).await.error_code, 0);
     cluster
@@ -81,19 +73,6 @@ async fn fetch(cluster: &Cluster, connection: &Arc<Connection>, max_wait_ms: i32
         ..Default::default()
     };
     ask_on(cluster, connection, 11, &request).await.responses[0].partitions[0].error_code
-}
-
-#[tokio::test]
-async fn groups_and_roles_wait_for_the_end_of_the_upgrade() {
-    let cluster = cluster(&[]).await;
-    let refused = ask(&cluster, "admin", 0, &role_creation()).await;
-    assert!(refused.error_message.unwrap().contains("finish-upgrade"));
-
-    let acls = acls(&["Group:devs !Read topic open"]);
-    let response = cluster.controller.handle(Request::CreateAcls(CreateAcls { acls }));
-    let Response::CreateAcls(results) = response else { panic!("{response:?}") };
-    assert_eq!(results[0].as_ref().unwrap_err().code, ErrorCode::UnsupportedVersion);
-    cluster.stop().await;
 }
 
 #[tokio::test]

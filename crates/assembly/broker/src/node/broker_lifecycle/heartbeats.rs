@@ -8,7 +8,6 @@
 use std::sync::Arc;
 
 use chronik_controller::BrokerHeartbeat;
-use chronik_metadata::{MAINTENANCE_LEVEL, RECORD_VERSION};
 use chronik_raft::Leadership;
 use chronik_types::Offset;
 
@@ -56,14 +55,12 @@ impl Lifecycle {
             }
             let is_caught_up = required.is_some_and(|end| broker.committed.borrow().end() >= end);
 
-            let reports_stalls = broker.has_recovery_level();
-            let level = broker.committed.borrow().image.feature(RECORD_VERSION);
-            let sync = broker.sync_times.slowest().filter(|_| level >= Some(MAINTENANCE_LEVEL));
+            let sync = broker.sync_times.slowest();
             let sent = self.heartbeat(|plain| BrokerHeartbeat {
                 is_caught_up,
                 wants_fence,
-                disk_stalled: disks.is_stalled() && reports_stalls,
-                disk_was_stalled: disks.was_stalled && reports_stalls,
+                disk_stalled: disks.is_stalled(),
+                disk_was_stalled: disks.was_stalled,
                 sync_micros: sync.as_ref().and_then(|sync| sync.time.as_micros().try_into().ok()),
                 disk_slow: sync.as_ref().is_some_and(|sync| sync.is_slow),
                 ..plain

@@ -3,9 +3,6 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use chronik_controller::{
-    FeatureUpdate, RECORD_VERSION, RELEASE_14_LEVEL, Request, UpdateFeatures,
-};
 use chronik_core::feature::Feature as _;
 use chronik_core::replication::leader::leader_partition::LeaderPartition;
 use chronik_core::replication::store_route::close_route;
@@ -63,10 +60,6 @@ impl Test {
         })
         .await;
 
-        let level =
-            FeatureUpdate { name: RECORD_VERSION.into(), level: RELEASE_14_LEVEL, upgrade_type: 1 };
-        let upgrade = UpdateFeatures { updates: vec![level], validate_only: false };
-        cluster.controller.handle(Request::UpdateFeatures(upgrade));
         let tp = first(cluster.create_topic_with("t", 1, &[1, 2, 3], &[THROUGH_STORE]));
         eventually("a leader", || cluster.broker(1).partitions.by_id(tp).is_ok()).await;
         Self { cluster, store, tp }

@@ -1,6 +1,6 @@
 //! Tests of a store that loses objects.
 
-use chronik_controller::{ConfigChange, IncrementalAlterConfigs, RELEASE_15_LEVEL, ResourceName};
+use chronik_controller::{ConfigChange, IncrementalAlterConfigs, ResourceName};
 use chronik_features::tier::repair;
 
 use super::*;
@@ -83,7 +83,7 @@ pub(crate) async fn local_records_stay_until_their_objects_are_read() {
 
 #[tokio::test]
 async fn a_gap_before_the_local_records_is_a_loss_of_the_partition() {
-    let mut test = Test::at_level(RELEASE_15_LEVEL, &[1], NEVER, &[]).await;
+    let mut test = Test::start(&[1], NEVER, &[]).await;
     let has_loss = |test: &Test| {
         test.cluster.controller.image().partition(test.tp).unwrap().has_unaccepted_loss()
     };

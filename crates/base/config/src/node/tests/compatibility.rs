@@ -10,7 +10,6 @@ const SASL: &str =
 #[test]
 fn keys_without_effect_cause_a_warning() {
     for (key, value) in [
-        ("record.validation", "header"),
         ("num.replica.fetchers", "0"),
         ("share.coordinator.threads", "2"),
         ("principal.builder.class", "x.Y"),

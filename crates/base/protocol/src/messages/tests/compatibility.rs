@@ -37,12 +37,6 @@ const DROPPED_BY_THEIRS: [&str; 7] = [
     "ProduceResponse.node_endpoints",
 ];
 
-/// Whether a message sets the tagged field of Chronik that ShareFetch has from version 2 on. The `kafka-protocol` crate
-/// keeps an unknown tag in every version.
-fn has_own_tag(message: &dyn std::fmt::Debug) -> bool {
-    format!("{message:?}").contains("defaults_to_earliest: true")
-}
-
 /// The versions that both have.
 macro_rules! versions {
     ($name:ident) => {
@@ -73,9 +67,6 @@ macro_rules! changes_version {
             let mut g = Generator::new($seed);
             let bytes = encoded(&message::<$name>(&mut g, from), from);
             let ours: $name = decode_exact(&bytes, from).unwrap();
-            if has_own_tag(&ours) {
-                continue;
-            }
             let read: theirs::$name = decode_theirs(&bytes, from);
             for to in versions!($name) {
                 let mut w = Writer::new();

@@ -29,7 +29,6 @@ fn user(name: &str, groups: &[&str]) -> Principal {
 
 fn with_roles(acls: &[&str]) -> AclIndex {
     let mut index = index(acls);
-    index.set_roles_level(true);
     index.roles_mut().add("own", ["User:ann"]);
     index.roles_mut().add("team", ["Group:devs"]);
     index
@@ -66,18 +65,6 @@ pub(crate) fn a_name_with_another_type_gains_nothing() {
             assert!(!index.allows(&user("eve", &[name]), HOST, READ, false), "{holder} {name}");
         }
     }
-}
-
-#[test]
-pub(crate) fn entries_of_groups_apply_from_their_level_on() {
-    let mut index = index(&["allow Group:devs * Read literal t"]);
-    let ann = user("ann", &["devs"]);
-    let before = index.fingerprint();
-    assert!(!index.allows(&ann, HOST, READ, false));
-
-    index.set_roles_level(true);
-    assert!(index.allows(&ann, HOST, READ, false));
-    assert_ne!(index.fingerprint(), before);
 }
 
 #[test]
@@ -179,7 +166,6 @@ proptest! {
         let mut rights = ClientRights::new(principal.clone(), HOST);
         let mut lists = Lists::default();
         let mut index = AclIndex::default();
-        index.set_roles_level(true);
         let mut rebuilt = index.clone();
 
         for step in steps {

@@ -240,20 +240,12 @@ fn topic_configuration_follows_new_broker_values_immediately() {
 }
 
 #[test]
-fn passwords_and_new_paths_of_older_brokers_cannot_be_set_dynamically() {
-    let file = [("listener.name.ssl.ssl.keystore.location", "/a")];
-    let level = (crate::RECORD_VERSION.to_owned(), crate::MAINTENANCE_LEVEL);
-    let mut cluster = Cluster::with_features(&file, vec![level]);
+fn passwords_cannot_be_set_dynamically() {
+    let mut cluster = Cluster::of(1);
     let mut set = |name, value| change(&mut cluster, resource(4, "1"), &[(SET, name, Some(value))]);
-    for (name, value) in [
-        ("listener.name.ssl.ssl.keystore.password", "secret"),
-        ("sasl.jaas.config", "x"),
-        ("listener.name.ssl.ssl.keystore.location", "/etc/passwd"),
-        ("ssl.client.auth", "none"),
-    ] {
-        assert!(set(name, value).contains("cannot be changed dynamically"), "{name}");
+    for name in ["listener.name.ssl.ssl.keystore.password", "sasl.jaas.config"] {
+        assert!(set(name, "secret").contains("cannot be changed dynamically"), "{name}");
     }
-    assert_eq!(set("listener.name.ssl.ssl.keystore.location", "/a"), "ok");
     assert_eq!(set("sasl.kerberos.service.name", "kafka"), "ok");
     assert_eq!(set("listener.name.ssl.ssl.keystore.type", "PKCS12"), "ok");
 }

@@ -9,7 +9,7 @@ use chronik_security::acl::{Acl, PatternType, ResourceType, RoleEntry};
 
 use crate::error::ApiError;
 use crate::metadata_update::MetadataUpdate;
-use crate::mirrors::{check_moves_level, mark};
+use crate::mirrors::mark;
 
 /// Names that have moved, or that follow the source again.
 #[derive(Clone, Debug, Default)]
@@ -42,7 +42,6 @@ pub(super) fn declare(
 ) -> Result<(), ApiError> {
     let Declaration { principals, groups, has_moved } = declaration;
     let image = update.image().clone();
-    check_moves_level(&image)?;
     let Some(mirror) = image.mirror(name) else { return Ok(()) };
 
     let is_change = |principal: &String| mirror.moved_principals.contains(principal) != has_moved;
@@ -103,7 +102,6 @@ pub(super) fn exempt(
     marks: &ExemptionMarks,
 ) -> Result<(), ApiError> {
     let ExemptionMarks { acls, members, is_last } = marks;
-    check_moves_level(update.image())?;
     let is_complete = update.image().mirror(name).is_some_and(|mirror| mirror.has_all_exemptions);
 
     let acls = acls.iter().map(|(acl, is_set)| (Marked::ExemptAcl(acl.into()), *is_set));

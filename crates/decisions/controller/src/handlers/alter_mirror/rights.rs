@@ -7,9 +7,7 @@ use chronik_security::acl::{Acl, RoleEntry};
 
 use super::{CopiedQuota, Refusals};
 use crate::error::ApiError;
-use crate::handlers::{
-    CreateAcls, QuotaChanges, alter_client_quotas, alter_role, check_roles_level,
-};
+use crate::handlers::{CreateAcls, QuotaChanges, alter_client_quotas, alter_role};
 use crate::metadata_update::MetadataUpdate;
 use crate::mirrors::mark;
 
@@ -31,7 +29,7 @@ pub(super) fn copy_acls(
         let is_marked = image.mirror(mirror).is_some_and(|mirror| mirror.acls.contains(acl));
         let change = match exists_in_source {
             true if !image.acls().contains(acl) => {
-                if let Err(error) = CreateAcls::check(image, acl) {
+                if let Err(error) = CreateAcls::check(acl) {
                     refusals.push((format!("an entry for {}", acl.principal), error));
                     continue;
                 }
@@ -51,8 +49,6 @@ pub(super) fn copy_roles(
     mirror: &str,
     entries: &[(RoleEntry, bool)],
 ) -> Result<Refusals, ApiError> {
-    check_roles_level(update.image(), "A role")?;
-
     let mut refusals = Refusals::new();
     let moved = moved_principals(update.image(), mirror);
     for (entry, exists_in_source) in entries.iter().filter(|(one, _)| !moved.has_role_entry(one)) {

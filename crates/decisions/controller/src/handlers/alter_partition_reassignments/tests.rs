@@ -165,34 +165,14 @@ fn the_last_in_sync_replica_stays_until_another_one_is_in_sync() {
     assert_eq!(cluster.leader_state(partition), (1, 0, vec![1]));
 }
 
-fn set_level(cluster: &mut Cluster, level: i16, upgrade_type: i8) {
-    let update = FeatureUpdate { name: crate::RECORD_VERSION.to_owned(), level, upgrade_type };
-    let request = UpdateFeatures { updates: vec![update], validate_only: false };
-    let response = cluster.commit_request(Request::UpdateFeatures(request));
-    assert!(matches!(response, Response::UpdateFeatures(Ok(()))), "{response:?}");
-}
-
 #[test]
 fn a_new_replica_is_eligible_only_while_the_leader_needs_it() {
-    const UPGRADE: i8 = 1;
-    const DOWNGRADE: i8 = 2;
     let mut cluster = Cluster::new_cluster_of(3);
     cluster.configure_broker("", "min.insync.replicas", "2");
     let partition = cluster.create_on(1, &[1]);
     reassign(&mut cluster, 1, Some(&[1, 2, 3]), true).unwrap();
-    let eligible_after_leaving = |cluster: &mut Cluster| {
-        cluster.join(partition, 2);
-        cluster.propose_isr(partition, &[1]).unwrap();
-        cluster.partition(partition).elr().to_vec()
-    };
-    assert_eq!(eligible_after_leaving(&mut cluster), []);
-
-    let epoch = cluster.partition(partition).partition_epoch;
-    set_level(&mut cluster, crate::MAINTENANCE_LEVEL - 1, DOWNGRADE);
-    assert!(cluster.partition(partition).partition_epoch > epoch);
-    assert_eq!(eligible_after_leaving(&mut cluster), brokers(&[2]));
-
-    set_level(&mut cluster, crate::MAINTENANCE_LEVEL, UPGRADE);
+    cluster.join(partition, 2);
+    cluster.propose_isr(partition, &[1]).unwrap();
     assert_eq!(cluster.partition(partition).elr(), []);
 
     cluster.propose_isr(partition, &[1, 2, 3]).unwrap();

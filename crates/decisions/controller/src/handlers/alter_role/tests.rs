@@ -7,7 +7,7 @@ use super::RoleAction::{Create, Delete, Update};
 use super::*;
 use crate::request::{Request, Response};
 use crate::testing::Cluster;
-use crate::{AlterMirror, FeatureUpdate, MirrorChange, RECORD_VERSION, UpdateFeatures};
+use crate::{AlterMirror, MirrorChange};
 
 fn alter(
     cluster: &mut Cluster,
@@ -54,23 +54,6 @@ fn a_request_succeeds_or_fails_as_a_whole() {
 
     alter(cluster, Delete, &[], &[]).unwrap();
     assert_eq!(*cluster.committed.acls().roles(), Roles::default());
-}
-
-#[test]
-fn roles_and_a_lower_level_exclude_each_other() {
-    let lower = |cluster: &mut Cluster| {
-        let name = RECORD_VERSION.to_owned();
-        let updates = vec![FeatureUpdate { name, level: ROLES_LEVEL - 1, upgrade_type: 2 }];
-        let request = Request::UpdateFeatures(UpdateFeatures { updates, validate_only: false });
-        cluster.commit_request(request) == Response::UpdateFeatures(Ok(()))
-    };
-    let cluster = &mut Cluster::new_cluster(&[]);
-    alter(cluster, Create, &[], &[]).unwrap();
-    assert!(!lower(cluster));
-
-    alter(cluster, Delete, &[], &[]).unwrap();
-    assert!(lower(cluster));
-    assert_eq!(alter(cluster, Create, &[], &[]), Err(ErrorCode::UnsupportedVersion));
 }
 
 #[test]

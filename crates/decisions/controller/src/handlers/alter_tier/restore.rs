@@ -17,7 +17,6 @@ use chronik_types::{ErrorCode, MinIsr, PartitionId, TopicId};
 
 use super::change_state;
 use crate::error::ApiError;
-use crate::features::{RECORD_VERSION, RECOVERY_LEVEL};
 use crate::handlers::config_record;
 use crate::internal_topics::{expected_brokers, is_internal};
 use crate::metadata_update::MetadataUpdate;
@@ -187,10 +186,8 @@ fn restore_pointers(update: &mut MetadataUpdate, pointers: Vec<TierPointer>) {
         {
             // The leader must still load a backup into its log, or append the markers of open transactions.
             let is_restoring = pointer.kind() == TierKind::Backup || pointer.open_transactions > 0;
-            if update.image().feature(RECORD_VERSION) >= Some(RECOVERY_LEVEL) {
-                pointer.restored.extend(pointer.list());
-                pointer.restored.retain(|list| list.end > pointer.log_start);
-            }
+            pointer.restored.extend(pointer.list());
+            pointer.restored.retain(|list| list.end > pointer.log_start);
             update.push(Change::TierPointer(Box::new(TierPointer { is_restoring, ..pointer })));
         }
     }
@@ -204,12 +201,8 @@ pub(super) fn end_creation(update: &mut MetadataUpdate) {
 
 /// The partitions of coordinators whose positions a restore lowers. Their place in this list is their number.
 pub fn restored_shards(image: &MetadataImage) -> impl Iterator<Item = (&Topic, PartitionId)> {
-    let share_state =
-        (image.feature(RECORD_VERSION) >= Some(RECOVERY_LEVEL)).then_some(SHARE_GROUP_STATE);
-    let topics = [CONSUMER_OFFSETS]
-        .into_iter()
-        .chain(share_state)
-        .filter_map(|name| image.topic_named(name));
+    let names = [CONSUMER_OFFSETS, SHARE_GROUP_STATE];
+    let topics = names.into_iter().filter_map(|name| image.topic_named(name));
     topics.flat_map(|topic| topic.partitions.iter().map(move |(index, _)| (&**topic, index)))
 }
 

@@ -5,10 +5,9 @@ use chronik_types::ErrorCode;
 use chronik_types::internal_topics::CONSUMER_OFFSETS;
 
 use super::*;
-use crate::features::{RECORD_VERSION, TIER_LEVEL};
 use crate::request::{Request, Response};
 use crate::testing::{Cluster, id, topic};
-use crate::{ConfigChange, FeatureUpdate, IncrementalAlterConfigs, ResourceName, UpdateFeatures};
+use crate::{ConfigChange, IncrementalAlterConfigs, ResourceName};
 
 const TP: fn() -> TopicPartition = || TopicPartition { topic_id: id(1), partition: 0 };
 
@@ -128,11 +127,6 @@ fn a_tier_ends_only_at_the_request_to_delete_its_objects() {
         (stored(&cluster), cluster.controller.committed().has_tier(id(1))),
         ((2, 0, 0), false)
     );
-
-    let updates =
-        vec![FeatureUpdate { name: RECORD_VERSION.into(), level: TIER_LEVEL - 1, upgrade_type: 2 }];
-    let downgrade = Request::UpdateFeatures(UpdateFeatures { updates, validate_only: false });
-    assert!(matches!(cluster.commit_request(downgrade), Response::UpdateFeatures(Err(_))));
 }
 
 #[test]

@@ -22,7 +22,7 @@ use chronik_types::internal_topics::SCHEMAS;
 use chronik_types::{ErrorCode, PartitionId, TopicId, TopicPartition};
 
 use super::restore::LEADER_EPOCH_STEP;
-use crate::deletions::{self, Author, check_undo_level};
+use crate::deletions::{self, Author};
 use crate::error::ApiError;
 use crate::handlers::alter_mirror::TopicCreation;
 use crate::handlers::create_topics::create_topic;
@@ -60,7 +60,6 @@ pub(super) fn close_replaced(
     id: TopicId,
     author: Author<'_>,
 ) -> Result<(), ApiError> {
-    check_undo_level(update.image())?;
     let topic = replaceable(update.image(), id)?;
     if !update.image().is_closing(id) {
         deletions::close(update, &topic, author, true);
@@ -101,7 +100,6 @@ pub(super) fn begin(
 }
 
 fn check(image: &MetadataImage, request: &RestoreTopic) -> Result<(), ApiError> {
-    check_undo_level(image)?;
     let RestoreTopic { name, restore, .. } = request;
     if image.running_restore().is_some() {
         return refuse("The cluster is being restored. Repeat the command afterwards.");

@@ -1,8 +1,7 @@
 //! Protection of the committed records of a follower against a leader that lacks them.
 //!
 //! **Invariants**
-//! - A follower discards committed records only after an unclean election, which it reports as an event. Before
-//!   [`RELEASE_14_LEVEL`], the metadata does not show whether there was one.
+//! - A follower discards committed records only after an unclean election, which it reports as an event.
 //! - Otherwise the follower keeps its log, and has the controller compare the logs of all replicas.
 //!
 //! After a crash, the high watermark is some seconds old. The removal of later records is usual, and only an event.
@@ -13,9 +12,7 @@ use std::ops::Range;
 use std::sync::Arc;
 use std::time::Duration;
 
-use chronik_controller::{
-    RECORD_VERSION, RELEASE_14_LEVEL, ReportIncompleteLeader, Request, Response,
-};
+use chronik_controller::{ReportIncompleteLeader, Request, Response};
 use chronik_types::{Backoff, BrokerEpoch, BrokerId, Offset};
 
 use crate::Core;
@@ -28,9 +25,6 @@ const BACKOFF: Backoff = Backoff::new(Duration::from_millis(200), Duration::from
 /// Whether the follower may discard the `committed` records of its log.
 pub(super) fn may_discard(core: &Core, partition: &Partition, committed: &Range<Offset>) -> bool {
     let image = core.image();
-    if image.feature(RECORD_VERSION) < Some(RELEASE_14_LEVEL) {
-        return true;
-    }
 
     // An election before the last of these records was written cannot have given it up.
     let record_epoch = partition.log.epoch_at(Offset(committed.end.0 - 1));

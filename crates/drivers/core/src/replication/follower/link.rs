@@ -63,8 +63,6 @@ pub(super) struct Link {
     retries: BTreeSet<(Monotonic, TopicPartition)>,
     step: CatchUpStep,
     timed_append: Option<TimedAppend>,
-    /// The version of the protocol in the current session.
-    protocol_version: u32,
 }
 
 /// One append at a time is timed until its sync, which shows whether the disk keeps up.
@@ -132,7 +130,6 @@ impl Link {
             retries,
             step: CatchUpStep::default(),
             timed_append: None,
-            protocol_version: 0,
         }
     }
 

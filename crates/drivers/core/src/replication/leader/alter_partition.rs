@@ -61,9 +61,7 @@ pub(super) async fn request(
 ) -> Result<Vec<AlterPartitionResult>, ProposalOutcome<'static>> {
     let (me, image) = (core.options.node_id, core.image());
     let others = image.brokers().map(|other| other.id).filter(|other| *other != me);
-    let is_unconnected = |other: &BrokerId| {
-        core.has_recovery_level() && core.replication.leader.session(*other).is_none()
-    };
+    let is_unconnected = |other: &BrokerId| core.replication.leader.session(*other).is_none();
     let request = AlterPartition {
         unconnected: others.filter(is_unconnected).collect(),
         broker_id: me,

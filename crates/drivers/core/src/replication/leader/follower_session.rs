@@ -40,8 +40,6 @@ pub struct FollowerSession {
     pub broker_epoch: BrokerEpoch,
     /// All streams of a session carry this id.
     pub id: u64,
-    /// The version of the protocol between this node and the follower.
-    pub protocol_version: u32,
     /// The window of the live stream. The follower can append this many bytes at once.
     pub live_window: u64,
     /// The queue of the store stream, if the follower has opened one. The credit of that stream limits it.
@@ -99,12 +97,7 @@ pub struct PendingControlMessages {
 
 impl FollowerSession {
     /// A session whose live stream was opened with `open`.
-    pub fn new(
-        follower: BrokerId,
-        open: OpenRequest,
-        protocol_version: u32,
-        store: Arc<Notify>,
-    ) -> Self {
+    pub fn new(follower: BrokerId, open: OpenRequest, store: Arc<Notify>) -> Self {
         let OpenRequest { broker_epoch, session: id, window, .. } = open;
         let state = SessionState {
             outbox: Outbox::default(),
@@ -124,7 +117,6 @@ impl FollowerSession {
             follower,
             broker_epoch,
             id,
-            protocol_version,
             live_window: window,
             store_stream: OnceLock::new(),
             reads_store: AtomicBool::new(false),

@@ -375,7 +375,7 @@ fn view(committed: &CommittedState) -> PartitionView<'_> {
     let state = &committed.state;
     PartitionView {
         replicas: &state.replicas,
-        min_isr_limit: committed.min_isr_rule.limit(&state.replicas, state.adding_replicas()),
+        min_isr_limit: chronik_metadata::min_isr::limit(&state.replicas, state.adding_replicas()),
         isr: IsrView {
             isr: &state.isr,
             leader_epoch: state.leader_epoch,

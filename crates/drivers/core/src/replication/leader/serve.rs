@@ -63,7 +63,7 @@ pub async fn serve(core: Arc<Core>, first: Message, stream: PeerStream) {
     let follower = stream.peer.node_id;
     let end = match from_follower(&first) {
         Ok(ToLeader::Open(open)) => match open.stream {
-            StreamKind::Live => live(&core, follower, open, first.version, stream).await,
+            StreamKind::Live => live(&core, follower, open, stream).await,
             StreamKind::CatchUp => catch_up(&core, follower, open, stream).await,
             StreamKind::Store => store(&core, follower, open, stream).await,
         },
@@ -77,7 +77,6 @@ async fn live(
     core: &Arc<Core>,
     follower: BrokerId,
     open: OpenRequest,
-    protocol_version: u32,
     mut stream: PeerStream,
 ) -> StreamEnd {
     if stream.sender.send(opened(core)).await.is_err() {
@@ -85,7 +84,7 @@ async fn live(
     }
     let open = OpenRequest { window: open.window.min(WINDOW_MAX), ..open };
     let store_records = Arc::clone(&core.replication.leader.store_records);
-    let session = FollowerSession::new(follower, open, protocol_version, store_records);
+    let session = FollowerSession::new(follower, open, store_records);
     let session = Arc::new(session);
     if let Some(earlier) = core.replication.leader.add_session(&session) {
         close(core, &earlier);

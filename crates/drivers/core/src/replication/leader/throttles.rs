@@ -3,7 +3,7 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use chronik_replication::{FollowerThrottle, PendingSend, THROTTLE_CREDIT_VERSION};
+use chronik_replication::{FollowerThrottle, PendingSend};
 
 use crate::Core;
 use crate::partition::Partition;
@@ -40,9 +40,7 @@ impl Allowance {
                 .settings()
                 .throttled
                 .has_leader(pending.tp.partition, core.options.node_id);
-        // A follower of an earlier release pauses its subscriptions instead.
-        let credit = follower_throttle(core, partition, session.follower)
-            .filter(|_| session.protocol_version >= THROTTLE_CREDIT_VERSION);
+        let credit = follower_throttle(core, partition, session.follower);
 
         let is_in_sync = || partition.read_leader(|leader| leader.is_in_sync(session.follower));
         let is_throttled = has_leader_quota || credit.is_some();

@@ -5,9 +5,7 @@
 
 use std::collections::BTreeSet;
 
-use chronik_controller::{
-    ApiError, Declaration, MirrorChange, check_moves_level, is_of_moved_topic,
-};
+use chronik_controller::{ApiError, Declaration, MirrorChange, is_of_moved_topic};
 use chronik_metadata::record::MirrorState;
 use chronik_metadata::{MetadataImage, Mirror};
 use chronik_mirror::{
@@ -27,7 +25,6 @@ const NAME_BYTES_MAX: usize = 100_000;
 
 impl Command<'_> {
     pub(super) async fn move_application(&self) -> Outcome {
-        check_moves_level(self.image)?;
         let named = self.named_principals()?;
         let mut topics = match self.request.topics.is_empty() {
             true => Vec::new(),

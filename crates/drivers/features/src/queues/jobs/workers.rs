@@ -27,7 +27,7 @@ pub struct WorkedTopic {
 /// Asks all brokers about these groups.
 pub async fn in_cluster(queues: &Queues, groups: Vec<String>) -> BTreeSet<WorkedTopic> {
     let core = &queues.core;
-    if groups.is_empty() || !core.has_release_14_level() {
+    if groups.is_empty() {
         return BTreeSet::new();
     }
 
@@ -70,5 +70,3 @@ fn at_this_broker(queues: &Queues, groups: &[String]) -> BTreeSet<WorkedTopic> {
 chronik_core::messages! {
     struct WorkedTopic { 1 = group, 2 = topic }
 }
-
-chronik_core::later_versions!(WorkedTopic);

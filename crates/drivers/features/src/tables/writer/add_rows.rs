@@ -136,7 +136,6 @@ impl Work {
             decoder.map_err(|error| WriteError::NoMessage(topic.name.to_string(), error))?;
 
         let options = BatchOptions {
-            format: draft.namer.format,
             memory_bytes: tables.round_bytes(),
             now_ms: tables.now_ms(),
             topic_partitions: topic.partitions.iter().count(),

@@ -149,7 +149,7 @@ async fn cordon(client: &Client, node: i32, dirs: &[Directory], drained: &str) -
     tokio::time::timeout(CORDON_TIMEOUT, applied).await.unwrap_or_else(|_| {
         let failure =
             Failure::other(format!("node {node} does not cordon {drained}; nothing has moved"));
-        Err(failure.help("upgrade the node: Chronik cordons directories from 0.12.0 on"))
+        Err(failure.help("check the log of the node, and repeat the command"))
     })
 }
 

@@ -36,7 +36,7 @@ export function Roles({ head }) {
     whenLoaded(data, ({ enabled, total, matched, rows }) => {
       if (!enabled)
         return use(Empty, {
-          text: "Roles need an authorizer, Chronik Stream 0.12.0 or later, and a finished upgrade.",
+          text: "Roles need a Chronik cluster with an authorizer.",
         });
       if (total === 0)
         return use(Empty, { text: "No role exists. A role gives the same permissions to several users and groups." });

@@ -7,8 +7,8 @@
 use bytes::Bytes;
 use chronik_log::{AppendPermit, ReplicaPermits};
 use chronik_replication::{
-    DataError, DataHeader, PartitionData, PartitionPause, StreamKind, SubscribeOutcome,
-    SubscribeResponse, SubscriptionId, THROTTLE_CREDIT_VERSION, ToFollower, ToLeader,
+    DataError, DataHeader, PartitionData, StreamKind, SubscribeOutcome, SubscribeResponse,
+    SubscriptionId, ToFollower, ToLeader,
 };
 use chronik_types::{ErrorCode, LeaderEpoch, Purged, TopicPartition};
 
@@ -136,8 +136,7 @@ impl Link {
         match replica.partition.append_replicated(permit, batches) {
             Ok(()) => {
                 core.metrics.traffic.replicated(&replica.partition.topic, bytes);
-                let pause = count_throttled(core, &replica.partition, part, self.protocol_version);
-                out.to_pause.extend(pause);
+                count_throttled(core, &replica.partition, part);
                 let position = log_position(&replica.partition.log);
                 self.timed_append.get_or_insert_with(|| TimedAppend {
                     tp,
@@ -294,27 +293,23 @@ impl Link {
     }
 }
 
-/// Counts received records for the replication quota of this broker, unless their credit was taken from it. Returns the
-/// pause for a leader of an earlier release, which requests no credit.
-fn count_throttled(
-    core: &Core,
-    partition: &Partition,
-    part: &PartitionData,
-    protocol_version: u32,
-) -> Option<PartitionPause> {
+/// Counts received records for the replication quota of this broker. A replica that is not in sync has taken its credit
+/// from that quota already.
+fn count_throttled(core: &Core, partition: &Partition, part: &PartitionData) {
     let me = core.options.node_id;
-    let quota = core.replication_quotas.of_follower(follower_throttle(core, partition, me)?)?;
-    let is_in_sync = core.committed.borrow().image.partition(part.tp)?.isr.contains(&me);
-    if !is_in_sync && protocol_version >= THROTTLE_CREDIT_VERSION {
-        return None;
-    }
+    let throttle = follower_throttle(core, partition, me);
+    let Some(quota) = throttle.and_then(|throttle| core.replication_quotas.of_follower(throttle))
+    else {
+        return;
+    };
 
-    let now = core.now();
-    quota.record_undelayed(part.bytes.into(), now);
-    let millis = u32::try_from(quota.excess(now).as_millis()).unwrap_or(u32::MAX);
-    if is_in_sync || millis == 0 {
-        return None;
+    let is_in_sync = core
+        .committed
+        .borrow()
+        .image
+        .partition(part.tp)
+        .is_some_and(|state| state.isr.contains(&me));
+    if is_in_sync {
+        quota.record_undelayed(part.bytes.into(), core.now());
     }
-    core.metrics.throttled(FOLLOWER_KEY);
-    Some(PartitionPause { tp: part.tp, subscription: part.subscription, millis })
 }

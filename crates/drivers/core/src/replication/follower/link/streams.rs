@@ -4,7 +4,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use chronik_peer::{Channel, PeerStream, StreamClosed, StreamSender};
-use chronik_replication::{OpenRequest, STORE_STREAM_VERSION, StreamKind, ToFollower, ToLeader};
+use chronik_replication::{OpenRequest, StreamKind, ToFollower, ToLeader};
 use chronik_types::BrokerEpoch;
 
 use crate::Core;
@@ -87,9 +87,7 @@ impl Link {
         let catch_up =
             with_source(MessageSource::Connection(opened.receiver), opened.sender, window);
 
-        let objects = core.replication.store.objects();
-        let Some(objects) = objects.filter(|_| self.protocol_version >= STORE_STREAM_VERSION)
-        else {
+        let Some(objects) = core.replication.store.objects() else {
             return Ok(Streams { live, catch_up, store: None });
         };
         let window = store_window(&core);
@@ -111,7 +109,6 @@ impl Link {
         let open = to_leader(&ToLeader::Open(request));
         let mut stream = peers.open(self.inbox.leader, channel, open, deadline).await?;
         let first = stream.receiver.next().await.ok_or(SessionEnd::Closed)?;
-        self.protocol_version = first.version;
         match from_leader(&first)? {
             ToFollower::Opened(_) => Ok(stream),
             _ => Err(SessionEnd::Unexpected),

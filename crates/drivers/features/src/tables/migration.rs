@@ -1,45 +1,43 @@
-//! Gives all tables the format of the cluster, also those that have no new records or no writer.
+//! Migrates the tables of format 1, also those that have no new records or no writer.
 
 use std::sync::Arc;
 use std::time::Duration;
 
 use chronik_metadata::MetadataImage;
 use chronik_metadata::record::TablePointer;
-use chronik_table::{Changes, names};
+use chronik_table::{Changes, TableFormat, names};
 use chronik_types::Backoff;
 
 use super::Tables;
-use super::commit::{Draft, WHOLE_HISTORY_MS, cluster_format};
+use super::commit::{Draft, WHOLE_HISTORY_MS};
 use super::error::WriteError;
 
 const BACKOFF: Backoff = Backoff::new(Duration::from_millis(200), Duration::from_secs(30));
 
 pub(super) async fn run(tables: Arc<Tables>) {
-    tables.core.once_per_cluster(|| upgrade_all(&tables), || ()).await;
+    tables.core.once_per_cluster(|| migrate_all(&tables), || ()).await;
 }
 
-async fn upgrade_all(tables: &Tables) {
+async fn migrate_all(tables: &Tables) {
     let mut committed = tables.core.committed.clone();
-    let mut retry = tables.core.retry("upgrade a table", BACKOFF);
+    let mut retry = tables.core.retry("migrate a table", BACKOFF);
     loop {
         let image = tables.core.image();
         let mut result = Ok(());
         for pointer in outdated(&image) {
             // A damaged table must not hold up the others.
-            let upgraded = upgrade(tables, &image, &pointer).await;
-            result = result.and(upgraded.map_err(|error| format!("{}: {error}", pointer.name)));
+            let migrated = migrate(tables, &image, &pointer).await;
+            result = result.and(migrated.map_err(|error| format!("{}: {error}", pointer.name)));
         }
         if let Some(pause) = retry.record(result) {
             tokio::time::sleep(pause).await;
             continue;
         }
 
-        // Only a new level or the end of a restore makes a table outdated.
-        let stage =
-            |image: &MetadataImage| (cluster_format(image), image.tier_state().restore.clone());
-        let handled = stage(&image);
+        // Only a restore brings an outdated table.
+        let handled = image.tier_state().restore.clone();
         drop(image);
-        if committed.wait_for(|now| stage(&now.image) != handled).await.is_err() {
+        if committed.wait_for(|now| now.image.tier_state().restore != handled).await.is_err() {
             return;
         }
     }
@@ -50,15 +48,10 @@ fn outdated(image: &MetadataImage) -> Vec<Arc<TablePointer>> {
         return Vec::new();
     }
     let pointers = image.tables().map(|table| &table.pointer);
-    pointers
-        .filter(|pointer| {
-            names::format_of(pointer).is_some_and(|format| format < cluster_format(image))
-        })
-        .cloned()
-        .collect()
+    pointers.filter(|pointer| names::format_of(pointer) == Some(TableFormat::V1)).cloned().collect()
 }
 
-async fn upgrade(
+async fn migrate(
     tables: &Tables,
     image: &MetadataImage,
     pointer: &TablePointer,
