@@ -13,11 +13,12 @@ from acknowledged import Acknowledged, compact, line
 from confluent_kafka import OFFSET_BEGINNING, Consumer, KafkaError, TopicPartition
 from confluent_kafka.admin import AdminClient
 from harness import Failure, await_state, eventually, expect
+from harness.paths import program_under_test
 from kafka.record import MemoryRecords
 from release_cluster import POLL_S, TIMEOUT_S, ReleaseCluster, ReleaseNode
 from writer import client_settings, group_client
 
-# Stored by the first release, and without effect since. Nodes need not list it.
+# Releases up to 0.14.0 have stored this key. The program under test drops its values.
 OBSOLETE_SETTING = "record.validation"
 
 
@@ -54,7 +55,8 @@ def compare_metadata(node: ReleaseNode, state: Acknowledged) -> None:
     )
     for topic, expected in state.settings.items():
         found = admin.settings(node, topic)
-        found.pop(OBSOLETE_SETTING, None)
+        if node.program != program_under_test():
+            found.pop(OBSOLETE_SETTING, None)
         expect(f"settings of {topic or 'the cluster'} on node {node.number}", found, expected)
     if state.grants:
         expect(f"ACLs on node {node.number}", admin.grants(node), state.grants)

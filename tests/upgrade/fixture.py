@@ -35,11 +35,16 @@ class Fixture:
         return not self.killed
 
     @property
+    def needs_migration(self) -> bool:
+        """Whether it is older than the previous release."""
+        return self.commit != releases.commits()[-1]
+
+    @property
     def is_in_quick_run(self) -> bool:
-        """A killed node has segments and a journal to replay. A stopped cluster adds replicas and a backup."""
+        """A killed node has segments and a journal to replay. A stopped cluster adds replicas, a backup and the refusal."""
         if self.size == 1:
             return self.killed
-        return not self.killed and self.commit == releases.commits()[-1]
+        return not self.killed and self.commit in (releases.commits()[0], releases.commits()[-1])
 
     def save(self, cluster: ReleaseCluster, state: Acknowledged) -> None:
         # Without their zeros, the journals of all nodes fit into the window of the compression.

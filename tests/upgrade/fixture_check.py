@@ -12,6 +12,7 @@ import compressed
 import console
 import erasure
 import journal
+import migration
 import mirror
 import move
 import promotion
@@ -75,6 +76,8 @@ def check_fixture(fixture: Fixture, program: Path, folder: Path, finish: bool = 
         newest_files = [journal.newest_files(node) for node in cluster.nodes]
         if state.mirrored:
             source.start()
+        if fixture.needs_migration:
+            migrate_with_crashes(fixture, cluster)
         cluster.start()
         # A new producer aborts the open transaction, unless its timeout has done so.
         resumed = [TransactionWriter(cluster, state, name) for name in state.open_transactions]
@@ -133,6 +136,15 @@ def check_fixture(fixture: Fixture, program: Path, folder: Path, finish: bool = 
         cluster.stop()
 
 
+def migrate_with_crashes(fixture: Fixture, cluster: ReleaseCluster) -> None:
+    """A single node needs no statement."""
+    if fixture.size > 1:
+        migration.check_refused(cluster.nodes[-1], "through each release", migration.STOPPED_KEY)
+        migration.state_that_all_nodes_are_stopped(cluster)
+    if fixture.killed:
+        migration.crash(cluster)
+
+
 def check_before_expiry(fixture: Fixture, program: Path, folder: Path, finish: bool) -> None:
     """Sessions and tokens expire after an hour, saved keys and deleted topics after a day, and audit records after 90 days.
 
@@ -148,6 +160,8 @@ def check_before_expiry(fixture: Fixture, program: Path, folder: Path, finish: b
             audit.connect(cluster)
         if state.tokens:
             provider.connect(cluster)
+        if fixture.needs_migration:
+            migration.state_that_all_nodes_are_stopped(cluster)
 
         cluster.start()
         eventually(lambda: console.check_sessions(cluster, state))

@@ -5,9 +5,9 @@ import shlex
 from pathlib import Path
 
 import admin
+import migration
 import mirror
 import pytest
-import versions
 from harness import eventually, expect
 from harness.paths import program_under_test
 from kafka.protocol.admin import CreateAclsRequest
@@ -42,14 +42,12 @@ def test_group_rights(tmp_path: Path, host: str, old: Path) -> None:
             other.start()
             await_text(other.nodes[0], f"mirror check --from {node.address}", "even if the source ignores them")
 
-        cluster.restart(node, program_under_test())
-        for command in ["doctor", "cluster finish-upgrade --dry-run"]:
-            await_text(node, command, "`allow Group:devs read topic:orders` has no effect yet")
-            await_text(node, command, "applies to a user of that name, not to Group:ops")
-        await_text(node, "acl explain ann read topic:orders --group devs", "finish-upgrade")
-        await_text(node, "role create payments", "finish-upgrade")
+        cluster.stop(node)
+        migration.check_refused(node, "Group:devs from * may Read", migration.ACCEPT_ACLS_KEY)
 
-        versions.finish(cluster)
+        cluster.settings[migration.ACCEPT_ACLS_KEY] = "true"
+        cluster.start()
+        await_text(node, "doctor", "applies to a user of that name, not to Group:ops")
         await_text(node, "acl explain ann read topic:orders --group devs", "may read")
         await_text(node, "acl explain ann read topic:orders --group ops", "may not read")
 

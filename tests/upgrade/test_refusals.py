@@ -1,11 +1,11 @@
 """Combinations of versions that must be refused, without damage."""
 
-import hashlib
 import re
 import shutil
 from pathlib import Path
 
 import admin
+import migration
 import pytest
 import versions
 from acknowledged import Acknowledged
@@ -16,7 +16,6 @@ from harness.settings import REPLICATED
 from release_cluster import POLL_S, TIMEOUT_S, ReleaseCluster, ReleaseNode
 from writer import Writer
 
-ADVICE = "stop all nodes"
 REJECTED = re.compile("cannot connect to node.*handshake rejected")
 
 
@@ -115,46 +114,35 @@ def check_after_finish(folder: Path, host: str, old: Path, is_broker: bool) -> N
             compare(cluster, state)
 
 
-@pytest.mark.parametrize("release", [releases.commits()[0]])
+@pytest.mark.parametrize("release", [releases.commits()[0], releases.commits()[-2]])
 def test_stop_all(tmp_path: Path, host: str, old: Path) -> None:
-    """The first release shares a cluster with no other one. Its upgrade needs a stop of all nodes."""
+    """A release before the previous one needs a stop of all nodes. After each refusal, that release still starts."""
     new = program_under_test()
     with ReleaseCluster(tmp_path, host, 3, old) as cluster:
         state = start_with_records(cluster)
-        *others, node = cluster.nodes
-
-        def journal_files() -> dict[str, str]:
-            return {
-                path.name: hashlib.sha256(path.read_bytes()).hexdigest() for path in (node.data / "journal").iterdir()
-            }
+        node = cluster.nodes[-1]
 
         cluster.stop(node)
-        before = journal_files()
+        migration.check_refused(node, "through each release", "stop all nodes")
+
+        # The statement is false, because the other voters run.
+        migration.state_that_all_nodes_are_stopped(cluster)
         launch(node, new)
-        expect("the exit code of the new program", node.await_exit(), 1)
-        expect(f"`{ADVICE}` in the message", ADVICE in node.log(), True)
-        expect("journal files", journal_files(), before)
+        expect("the exit code beside running voters", node.await_exit(), 1)
+        expect("`cannot join node` in the message", "cannot join node" in node.log(), True)
+
+        del cluster.settings[migration.STOPPED_KEY]
         cluster.start_with(old)
         Writer(cluster, state).write("records", 10)
         compare(cluster, state)
 
         cluster.stop()
-        for other in others:
-            launch(other, new)
-        for other in others:
-            other.await_ready()
-        launch(node, old)
-        await_state(f"`{ADVICE}` in the log of the old node", lambda: ADVICE in node.log(), TIMEOUT_S, POLL_S)
-        await_state(
-            f"`{ADVICE}` in the log of a new node",
-            lambda: any(ADVICE in other.log() for other in others),
-            TIMEOUT_S,
-            POLL_S,
-        )
-        check_never_ready(node)
-        node.kill()
-
+        migration.state_that_all_nodes_are_stopped(cluster)
         cluster.start_with(new)
+        compare(cluster, state)
+
+        del cluster.settings[migration.STOPPED_KEY]
+        cluster.restart(node, new)
         versions.finish(cluster)
         Writer(cluster, state).write("records", 10)
         compare(cluster, state)

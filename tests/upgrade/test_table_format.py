@@ -1,4 +1,4 @@
-"""Tables of the last release with table format 1: the upgrade, the way back, the finish, and the remedy for their split columns."""
+"""Tables of the last release with table format 1: their migration, and the remedy for their split columns."""
 
 import base64
 import json
@@ -59,16 +59,15 @@ def test_table_format(tmp_path: Path, host: str, old: Path) -> None:
         contents.create()
         expect("whether the release leaves rows without a partition", unpartitioned_files(node) > 0, True)
 
-        for program in new, old, new:
-            cluster.restart(node, program)
-            contents.write_and_compare()
+        cluster.restart(node, new)
+        contents.write_and_compare()
 
-        versions.finish(cluster)
         eventually(lambda: check_names(node))
         eventually(lambda: expect("files of the backlog without a partition", unpartitioned_files(node), 0))
         contents.write_and_compare()
         expect("the typed price of the newest envelope", contents.rows["envelope"][-1].get("price"), PRICES[-1])
 
+        versions.finish(cluster)
         follow_remedies(node, contents.rounds)
         node.run("table", "verify", "--deep")
 

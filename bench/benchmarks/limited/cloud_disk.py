@@ -88,7 +88,9 @@ def mounted() -> Iterator[Mounted]:
         stack.callback(command, ["losetup", "--detach", device])
 
         volume = Mounted(work / "disk", Path("/sys/block") / device.name, work / "slow_sync.so", work / "sync_delay")
-        command(["cc", "-O2", "-shared", "-fPIC", "-o", volume.library, REPOSITORY / "tests/support/harness/slow_sync.c"])
+        command(
+            ["cc", "-O2", "-shared", "-fPIC", "-o", volume.library, REPOSITORY / "tests/support/harness/slow_sync.c"]
+        )
         volume.delay_file.touch()
         volume.behave_like(Disk())
         # A cloud volume has no volatile cache, so a sync sends no flush to it.

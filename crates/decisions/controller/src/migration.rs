@@ -53,7 +53,7 @@ pub enum MigrationRefusal {
     },
     /// Entries without an effect would get one.
     #[error(
-        "with this upgrade, {count} stored ACLs that matched no client begin to grant access: {named}. Either delete \
+        "with this upgrade, stored ACLs that matched no client begin to grant access ({count} in all): {named}. Either delete \
          them with the earlier release, or set {ACCEPT_ACLS_KEY}=true on all nodes. See \
          docs/upgrading.md#older-releases"
     )]

@@ -32,7 +32,6 @@ const ANY: i8 = 1;
 
 /// An entry in the words of the command line.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
-#[cfg_attr(feature = "typescript", derive(ts_rs::TS), ts(rename = "AclEntry"))]
 #[schema(as = AclEntry)]
 pub struct Entry {
     /// The user, group or role, such as `User:ann`; `User:*` is every user.

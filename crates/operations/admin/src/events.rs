@@ -13,7 +13,6 @@ use crate::{Result, extent, lookup::Unchecked, rights::Right, versions};
 
 /// The significance of an event.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
-#[cfg_attr(feature = "typescript", derive(ts_rs::TS))]
 #[serde(rename_all = "snake_case")]
 pub enum EventSeverity {
     /// A normal change.
@@ -26,7 +25,6 @@ pub enum EventSeverity {
 
 /// A change or fault of the cluster.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
-#[cfg_attr(feature = "typescript", derive(ts_rs::TS))]
 pub struct Event {
     /// Milliseconds since the Unix epoch.
     pub time_ms: i64,

@@ -32,7 +32,6 @@ const NAMES_MAX: usize = 3;
 
 /// A reason for the state of an object.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
-#[cfg_attr(feature = "typescript", derive(ts_rs::TS))]
 pub struct Finding {
     /// The reason.
     pub text: String,

@@ -29,7 +29,6 @@ const TIMESTAMP_BYTES: i32 = 4 << 10;
 
 /// The lag of a group in one partition.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, ToSchema)]
-#[cfg_attr(feature = "typescript", derive(ts_rs::TS))]
 pub struct PartitionLag {
     /// The topic.
     pub topic: String,

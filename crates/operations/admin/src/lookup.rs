@@ -29,12 +29,10 @@ pub enum Lookup<T> {
 
 /// What a tool could not check, in the order of its lookups.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, ToSchema)]
-#[cfg_attr(feature = "typescript", derive(ts_rs::TS))]
 pub struct Unchecked(Vec<UncheckedItem>);
 
 /// Something that a tool could not check.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, ToSchema)]
-#[cfg_attr(feature = "typescript", derive(ts_rs::TS))]
 pub struct UncheckedItem {
     /// The object of "could not check", such as `the sizes`.
     pub what: String,
@@ -46,7 +44,6 @@ pub struct UncheckedItem {
 
 /// The reason why a lookup has no value.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, ToSchema)]
-#[cfg_attr(feature = "typescript", derive(ts_rs::TS))]
 #[serde(rename_all = "snake_case")]
 pub enum UncheckedReason {
     /// The user lacks a right.

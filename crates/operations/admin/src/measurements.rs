@@ -7,7 +7,6 @@ use utoipa::ToSchema;
 
 /// The requests of the last ten minutes. Nodes measure one in 64.
 #[derive(Debug, Serialize, ToSchema)]
-#[cfg_attr(feature = "typescript", derive(ts_rs::TS))]
 pub struct Latency {
     /// The time of each API.
     pub apis: Vec<ApiLatency>,
@@ -23,7 +22,6 @@ pub struct Latency {
 
 /// The milliseconds that the disk of a node needed in the last ten seconds; `null` if nothing was written.
 #[derive(Debug, Serialize, ToSchema)]
-#[cfg_attr(feature = "typescript", derive(ts_rs::TS))]
 pub struct DiskTimes {
     /// The node.
     pub node: i32,
@@ -39,7 +37,6 @@ pub struct DiskTimes {
 
 /// The time of the requests of one API.
 #[derive(Debug, Serialize, Deserialize, ToSchema)]
-#[cfg_attr(feature = "typescript", derive(ts_rs::TS))]
 pub struct ApiLatency {
     /// The name of the API.
     pub api: String,
@@ -51,7 +48,6 @@ pub struct ApiLatency {
 
 /// A slow request.
 #[derive(Debug, Serialize, ToSchema)]
-#[cfg_attr(feature = "typescript", derive(ts_rs::TS))]
 pub struct SlowRequest {
     /// The time of the response.
     pub time: i64,
@@ -69,7 +65,6 @@ pub struct SlowRequest {
 
 /// The usage of a node by one client in the last one to two minutes.
 #[derive(Debug, Default, Serialize, ToSchema)]
-#[cfg_attr(feature = "typescript", derive(ts_rs::TS))]
 pub struct ClientUsage {
     /// The node.
     pub node: i32,

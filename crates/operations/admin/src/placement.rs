@@ -38,7 +38,6 @@ pub struct Placement {
 
 /// The effect of a rebalance.
 #[derive(Clone, Debug, Serialize, ToSchema)]
-#[cfg_attr(feature = "typescript", derive(ts_rs::TS))]
 pub struct RebalancePlan {
     /// The partitions whose replicas or preferred leader change.
     pub partitions: usize,
@@ -61,7 +60,6 @@ pub struct RebalancePlan {
 
 /// The share of a node before and after a rebalance.
 #[derive(Clone, Debug, Default, Serialize, ToSchema)]
-#[cfg_attr(feature = "typescript", derive(ts_rs::TS))]
 pub struct NodeShare {
     /// The ID.
     pub node: i32,
@@ -75,7 +73,6 @@ pub struct NodeShare {
 
 /// The load of a node.
 #[derive(Clone, Copy, Debug, Default, Serialize, ToSchema)]
-#[cfg_attr(feature = "typescript", derive(ts_rs::TS))]
 pub struct Share {
     /// The number of replicas.
     pub replicas: usize,

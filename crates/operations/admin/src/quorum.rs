@@ -45,7 +45,6 @@ pub struct Member {
 
 /// Role in the metadata quorum.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, ToSchema)]
-#[cfg_attr(feature = "typescript", derive(ts_rs::TS))]
 #[serde(rename_all = "snake_case")]
 pub enum MetadataRole {
     /// The leader.

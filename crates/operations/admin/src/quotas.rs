@@ -86,7 +86,6 @@ impl fmt::Display for Entity {
 
 /// A quota of an entity.
 #[derive(Clone, Debug, Serialize, ToSchema)]
-#[cfg_attr(feature = "typescript", derive(ts_rs::TS))]
 pub struct Quota {
     /// The entity, such as `user/alice`.
     pub entity: String,

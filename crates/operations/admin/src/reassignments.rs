@@ -218,7 +218,6 @@ pub async fn list(client: &Client) -> Result<Vec<Reassignment>> {
 
 /// The progress of moves.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, ToSchema)]
-#[cfg_attr(feature = "typescript", derive(ts_rs::TS))]
 pub struct Transfer {
     /// The partitions that move.
     pub partitions: usize,

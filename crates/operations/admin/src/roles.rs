@@ -27,7 +27,6 @@ pub(crate) type Claims = BTreeSet<String>;
 
 /// A role with its members, as in a setup file.
 #[derive(Clone, Debug, Serialize, ToSchema)]
-#[cfg_attr(feature = "typescript", derive(ts_rs::TS), ts(rename = "AccessRole"))]
 #[schema(as = AccessRole)]
 pub struct Role {
     /// The name, without `Role:`.

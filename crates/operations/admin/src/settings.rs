@@ -85,7 +85,6 @@ impl Target {
 
 /// The value of a configuration key.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, ToSchema)]
-#[cfg_attr(feature = "typescript", derive(ts_rs::TS))]
 pub struct Setting {
     /// The key.
     pub key: String,

@@ -28,7 +28,6 @@ const WAIT: Duration = Duration::from_secs(15);
 
 /// The catalog of one broker, and the tables that the user may describe.
 #[derive(Clone, Debug, Serialize, ToSchema)]
-#[cfg_attr(feature = "typescript", derive(ts_rs::TS))]
 pub struct TableCatalog {
     /// The URL of Iceberg's REST catalog; `None` if the broker has no admin listener.
     pub url: Option<String>,
@@ -42,7 +41,6 @@ pub struct TableCatalog {
 
 /// The state of a table.
 #[derive(Clone, Debug, Serialize, ToSchema)]
-#[cfg_attr(feature = "typescript", derive(ts_rs::TS))]
 pub struct TableStatus {
     /// Its name, which is that of its topic.
     pub name: String,
@@ -76,7 +74,6 @@ pub struct TableStatus {
 
 /// A column at the top level of a table.
 #[derive(Clone, Debug, Serialize, ToSchema)]
-#[cfg_attr(feature = "typescript", derive(ts_rs::TS))]
 pub struct TableColumn {
     /// Its name.
     pub name: String,

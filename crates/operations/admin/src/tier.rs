@@ -112,7 +112,6 @@ pub struct Topic {
 /// The bytes of a topic on the disks of its leaders, in the object store, and waiting for their upload. They are null
 /// while a leader is missing.
 #[derive(Clone, Debug, Default, Serialize, ToSchema)]
-#[cfg_attr(feature = "typescript", derive(ts_rs::TS), ts(rename = "TierUsage"))]
 #[schema(as = TierUsage)]
 pub struct Usage {
     /// `tiered`, or `backup` for a topic that stays complete on disk.

@@ -27,7 +27,6 @@ const IDS_AT_ONCE: usize = 500;
 
 /// A transactional ID with its current or last transaction.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, ToSchema)]
-#[cfg_attr(feature = "typescript", derive(ts_rs::TS))]
 pub struct Transaction {
     /// The `transactional.id` of the producer.
     pub transactional_id: String,

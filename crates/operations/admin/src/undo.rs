@@ -28,7 +28,6 @@ const RANGES_SHOWN: usize = 10;
 
 /// A deleted topic that a restore can bring back.
 #[derive(Clone, Debug, Serialize, ToSchema)]
-#[cfg_attr(feature = "typescript", derive(ts_rs::TS))]
 pub struct DeletedTopic {
     /// Its name.
     pub topic: String,
@@ -52,7 +51,6 @@ pub struct DeletedTopic {
 
 /// Offsets that were deleted before their upload.
 #[derive(Clone, Copy, Debug, Serialize, ToSchema)]
-#[cfg_attr(feature = "typescript", derive(ts_rs::TS))]
 pub struct MissingOffsets {
     /// The partition.
     pub partition: i32,

@@ -24,7 +24,6 @@ pub type Users = BTreeMap<String, Vec<ScramMechanism>>;
 
 /// A user in the output.
 #[derive(Clone, Debug, Serialize, ToSchema)]
-#[cfg_attr(feature = "typescript", derive(ts_rs::TS))]
 pub struct User {
     /// The name.
     pub user: String,

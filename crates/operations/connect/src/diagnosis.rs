@@ -40,7 +40,6 @@ pub struct Kafka<'k> {
 
 /// The reasons for the state of a connector.
 #[derive(Debug, Serialize, ToSchema)]
-#[cfg_attr(feature = "typescript", derive(ts_rs::TS))]
 pub struct ConnectorDiagnosis {
     /// A sentence about its state.
     pub state: String,

@@ -27,7 +27,6 @@ const ATTEMPT_PAUSE: Duration = Duration::from_secs(1);
 
 /// A position in a partition of Kafka or of the source. Both are the text of JSON, whose numbers a browser would round.
 #[derive(Clone, Debug, Serialize, ToSchema)]
-#[cfg_attr(feature = "typescript", derive(ts_rs::TS))]
 pub struct ConnectorOffset {
     /// The partition.
     pub partition: String,

@@ -26,7 +26,6 @@ type Changes = BTreeMap<String, Option<String>>;
 
 /// A key that changes, with masks in the place of secrets. So both values can look the same.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, ToSchema)]
-#[cfg_attr(feature = "typescript", derive(ts_rs::TS))]
 pub struct ConnectorDifference {
     /// The key.
     pub key: String,

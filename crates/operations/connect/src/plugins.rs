@@ -16,7 +16,6 @@ pub(super) const PLUGINS: &str = "/connector-plugins";
 
 /// A class of connectors.
 #[derive(Clone, Debug, Serialize, Deserialize, ToSchema)]
-#[cfg_attr(feature = "typescript", derive(ts_rs::TS))]
 pub struct Plugin {
     /// The value of `connector.class`.
     pub class: String,
@@ -29,7 +28,6 @@ pub struct Plugin {
 
 /// A key in the configuration of a plugin.
 #[derive(Clone, Debug, Serialize, Deserialize, ToSchema)]
-#[cfg_attr(feature = "typescript", derive(ts_rs::TS))]
 pub struct PluginKey {
     /// The key.
     pub name: String,

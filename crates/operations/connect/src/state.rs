@@ -23,7 +23,6 @@ pub(super) const UNASSIGNED: &str = "UNASSIGNED";
 
 /// A connector in a list.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, ToSchema)]
-#[cfg_attr(feature = "typescript", derive(ts_rs::TS))]
 pub struct ConnectorSummary {
     /// The name of its Connect cluster.
     pub cluster: String,
@@ -55,7 +54,6 @@ pub struct ConnectorSummary {
 
 /// The meaning of a state.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, ToSchema)]
-#[cfg_attr(feature = "typescript", derive(ts_rs::TS))]
 #[serde(rename_all = "snake_case")]
 pub enum ConnectorHealth {
     /// It has tasks, and all of them run.
@@ -70,7 +68,6 @@ pub enum ConnectorHealth {
 
 /// A connector with its tasks.
 #[derive(Clone, Debug, Serialize, ToSchema)]
-#[cfg_attr(feature = "typescript", derive(ts_rs::TS))]
 pub struct ConnectorDescription {
     /// As in a list.
     #[serde(flatten)]
@@ -87,7 +84,6 @@ pub struct ConnectorDescription {
 
 /// A connector without its tasks, or one task.
 #[derive(Clone, Debug, Serialize, ToSchema)]
-#[cfg_attr(feature = "typescript", derive(ts_rs::TS))]
 pub struct ConnectorPart {
     /// The number of the task; null for the connector.
     pub task: Option<i32>,

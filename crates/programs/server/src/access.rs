@@ -11,7 +11,7 @@ use axum::{
     Extension,
     extract::{Request, State},
     http::{
-        HeaderMap, Method, StatusCode,
+        HeaderMap, Method, StatusCode, Uri,
         header::{HOST, ORIGIN},
         uri::Authority,
     },
@@ -96,9 +96,9 @@ pub(crate) fn foreign_page(
     }
     let is_change = !matches!(*method, Method::GET | Method::HEAD);
     if is_change && let Some(origin) = headers.get(ORIGIN) {
-        let origin = origin.to_str().unwrap_or_default();
-        let authority = origin.split_once("://").map(|(_, authority)| authority);
-        if authority.is_none_or(|authority| !authority.eq_ignore_ascii_case(host)) {
+        let origin = Uri::try_from(origin.as_bytes()).ok().filter(|uri| uri.scheme().is_some());
+        let authority = origin.as_ref().and_then(Uri::authority);
+        if authority.is_none_or(|authority| authority != host) {
             return Some("the request comes from a web page of another origin");
         }
     }

@@ -11,20 +11,14 @@ use axum::{
     response::{IntoResponse, Response},
 };
 use base64::{Engine as _, engine::general_purpose::STANDARD};
-use bytes::Bytes;
 use flate2::{Compression, write::GzEncoder};
 use rust_embed::{EmbeddedFile, RustEmbed};
 
-use crate::{
-    bundle::{INDEX, MissingFile, bundle, bundle_styles},
-    failure::ApiError,
-    prefix,
-};
+use crate::{failure::ApiError, prefix};
 
+const INDEX: &str = "index.html";
 /// The place in `index.html` that is replaced by the address of the files.
 const PLACEHOLDER: &str = "{{assets}}";
-const MAIN: &str = "main.js";
-const STYLES: &str = "main.css";
 
 #[derive(RustEmbed)]
 #[folder = "web/"]
@@ -34,20 +28,6 @@ const STYLES: &str = "main.css";
 #[include = "*.mjs"]
 #[include = "*.svg"]
 struct Files;
-
-/// A file in both encodings.
-#[derive(Clone)]
-struct Content {
-    plain: Bytes,
-    compressed: Option<Bytes>,
-}
-
-impl Content {
-    fn new(text: String) -> Self {
-        let compressed = compress(text.as_bytes()).map(Bytes::from);
-        Self { plain: Bytes::from(text), compressed }
-    }
-}
 
 /// Responds with a file, or with the document that shows all pages.
 pub(crate) async fn serve(request: Request<Body>) -> Response {
@@ -61,7 +41,7 @@ pub(crate) async fn serve(request: Request<Body>) -> Response {
         .is_some_and(|value| value.contains("gzip"));
     let path = request.uri().path();
     match path.strip_prefix("/assets/").and_then(|path| path.split_once('/')) {
-        Some((_, name)) => asset(name, is_compressed),
+        Some((version, name)) => asset(version, name, is_compressed),
         None if path.starts_with("/assets/") => missing(),
         None => document(prefix::of(request.headers())),
     }
@@ -71,53 +51,30 @@ fn missing() -> Response {
     ApiError::new(StatusCode::NOT_FOUND, "this file does not exist").into_response()
 }
 
-fn asset(name: &str, is_compressed: bool) -> Response {
-    let Content { plain, compressed } = match content(name) {
-        Ok(Some(content)) => content,
-        Ok(None) => return missing(),
-        Err(MissingFile(file)) => {
-            let error = format!("{name} requires {file}, which does not exist");
-            return ApiError::new(StatusCode::INTERNAL_SERVER_ERROR, error).into_response();
-        }
-    };
+fn asset(version: &str, name: &str, is_compressed: bool) -> Response {
+    let Some(file) = Files::get(name) else { return missing() };
     let kind = match name.rsplit_once('.').map_or("", |(_, ending)| ending) {
         "css" => "text/css; charset=utf-8",
         "js" | "mjs" => "text/javascript; charset=utf-8",
         "svg" => "image/svg+xml",
         _ => return missing(),
     };
-    let caching = match cfg!(debug_assertions) {
-        true => "no-cache",
-        false => "public, max-age=31536000, immutable",
-    };
+
+    // During an upgrade, a balancer can send the request for a file of one release to a node of the other.
+    let is_final = !cfg!(debug_assertions) && version == hash();
+    let caching = if is_final { "public, max-age=31536000, immutable" } else { "no-cache" };
     let headers = [
         (header::CONTENT_TYPE, kind),
         (header::CACHE_CONTROL, caching),
         (header::VARY, "accept-encoding"),
         (header::X_CONTENT_TYPE_OPTIONS, "nosniff"),
     ];
-    match compressed.filter(|_| is_compressed) {
+    match is_compressed.then(|| compress(&file.data)).flatten() {
         Some(compressed) => {
             (headers, [(header::CONTENT_ENCODING, "gzip")], compressed).into_response()
         }
-        None => (headers, plain).into_response(),
+        None => (headers, file.data).into_response(),
     }
-}
-
-/// The script is kept, because it is large and the first view waits for it.
-fn content(name: &str) -> Result<Option<Content>, MissingFile> {
-    static SCRIPT: OnceLock<Result<Content, MissingFile>> = OnceLock::new();
-    let script = || bundle(MAIN, text).map(Content::new);
-    Ok(match name {
-        MAIN if cfg!(debug_assertions) => Some(script()?),
-        MAIN => Some(SCRIPT.get_or_init(script).clone()?),
-        STYLES => Some(Content::new(bundle_styles(STYLES, text)?)),
-        _ => text(name).map(Content::new),
-    })
-}
-
-fn text(name: &str) -> Option<String> {
-    Some(String::from_utf8_lossy(&Files::get(name)?.data).into_owned())
 }
 
 fn compress(bytes: &[u8]) -> Option<Vec<u8>> {
@@ -157,7 +114,7 @@ fn policy(document: &str) -> HeaderValue {
     HeaderValue::try_from(policy).unwrap_or(HeaderValue::from_static("default-src 'none'"))
 }
 
-/// A hash of all files, and of the script that is made of them.
+/// A hash of all files.
 fn hash() -> Cow<'static, str> {
     static HASH: OnceLock<String> = OnceLock::new();
     if cfg!(debug_assertions) {
@@ -165,11 +122,8 @@ fn hash() -> Cow<'static, str> {
     }
     let calculate = || {
         let files: Vec<EmbeddedFile> = Files::iter().filter_map(|name| Files::get(&name)).collect();
-        let hashes = files.iter().flat_map(|file| file.metadata.sha256_hash());
-        // The request for the script reports a missing file.
-        let script = bundle(MAIN, text).unwrap_or_default();
-        let hashed: Vec<u8> = hashes.chain(script.into_bytes()).collect();
-        let hash = digest(&SHA256, &hashed);
+        let hashes: Vec<u8> = files.iter().flat_map(|file| file.metadata.sha256_hash()).collect();
+        let hash = digest(&SHA256, &hashes);
         hex::encode(hash).split_at(16).0.to_owned()
     };
     HASH.get_or_init(calculate).as_str().into()
@@ -178,13 +132,6 @@ fn hash() -> Cow<'static, str> {
 #[cfg(test)]
 mod tests {
     use super::*;
-
-    #[test]
-    fn every_imported_file_exists() {
-        for name in [MAIN, STYLES] {
-            assert_eq!(content(name).err(), None, "{name}");
-        }
-    }
 
     #[test]
     fn only_the_import_map_is_an_allowed_inline_script() {

@@ -20,7 +20,6 @@ use utoipa::ToSchema;
 
 /// The body of a failed request.
 #[derive(Clone, Debug, Serialize, ToSchema)]
-#[cfg_attr(test, derive(ts_rs::TS))]
 pub struct ApiError {
     #[serde(skip)]
     status: StatusCode,
@@ -34,7 +33,7 @@ pub struct ApiError {
     is_denial: bool,
     /// The reason for each key of a connector that is invalid.
     #[serde(skip_serializing_if = "Option::is_none")]
-    #[cfg_attr(test, ts(optional))]
+    #[schema(nullable = false)]
     invalid_keys: Option<BTreeMap<String, String>>,
 }
 

@@ -43,7 +43,6 @@ pub(crate) struct HistoryQuery {
 
 /// A measured value. Integers are serialized without a fraction.
 #[derive(Clone, Copy, Debug, PartialEq, ToSchema)]
-#[cfg_attr(test, derive(ts_rs::TS), ts(type = "number"))]
 pub(crate) struct Measure(pub f64);
 
 impl Serialize for Measure {
@@ -59,7 +58,6 @@ impl Serialize for Measure {
 
 /// Values at equal intervals, the oldest first. Unknown ones are `None`.
 #[derive(Clone, Debug, Serialize, PartialEq, ToSchema)]
-#[cfg_attr(test, derive(ts_rs::TS))]
 pub(crate) struct Series {
     /// The time of the last value.
     pub end_ms: i64,
@@ -69,7 +67,6 @@ pub(crate) struct Series {
 
 /// A current value with its history.
 #[derive(Clone, Debug, Serialize, ToSchema)]
-#[cfg_attr(test, derive(ts_rs::TS))]
 pub(crate) struct Figure {
     pub now: Option<Measure>,
     pub series: Series,

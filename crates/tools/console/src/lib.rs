@@ -19,7 +19,6 @@
 
 mod api;
 mod assets;
-mod bundle;
 mod catch_up;
 mod connect;
 mod event_log;
@@ -42,8 +41,6 @@ mod snapshot;
 mod summaries;
 mod table;
 mod traffic;
-#[cfg(test)]
-mod typescript;
 mod view;
 
 use std::{net::IpAddr, sync::Arc};

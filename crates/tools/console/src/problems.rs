@@ -38,7 +38,6 @@ const FULL_SOON_MS: i64 = 24 * 60 * 60_000;
 
 /// A problem, with the page and the command that show more. Consequences follow their cause.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, ToSchema)]
-#[cfg_attr(test, derive(ts_rs::TS))]
 pub(crate) struct Problem {
     severity: Severity,
     text: String,
@@ -57,7 +56,6 @@ pub(crate) struct Problem {
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, ToSchema)]
-#[cfg_attr(test, derive(ts_rs::TS))]
 #[serde(rename_all = "snake_case")]
 pub(crate) enum Severity {
     /// Records or the availability are at risk.

@@ -41,7 +41,6 @@ const CALLBACK_PAGE: &str = "/login";
 
 /// The address at which the user continues the login.
 #[derive(Debug, Serialize, ToSchema)]
-#[cfg_attr(test, derive(ts_rs::TS))]
 pub(crate) struct ProviderAddress {
     url: String,
 }

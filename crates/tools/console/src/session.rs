@@ -59,7 +59,6 @@ pub(crate) struct Sessions {
 
 /// The first response of the console.
 #[derive(Debug, Serialize, ToSchema)]
-#[cfg_attr(test, derive(ts_rs::TS))]
 pub(crate) struct Session {
     /// Empty without a login or without a connection.
     cluster_id: String,
@@ -79,7 +78,6 @@ pub(crate) struct Session {
 
 /// Whether the console can change the cluster.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, ToSchema)]
-#[cfg_attr(test, derive(ts_rs::TS))]
 #[serde(rename_all = "kebab-case")]
 pub(crate) enum Mode {
     Full,

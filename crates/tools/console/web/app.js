@@ -1,36 +1,19 @@
 // The whole console: login, or the frame with the page that the URL names.
 
+import { signal } from "@preact/signals";
 import { useEffect, useRef } from "preact/hooks";
 import { el, use } from "./lib/element.js";
 import { useLive, useOnce } from "./lib/data.js";
 import { place } from "./lib/location.js";
 import { parseRoute } from "./lib/route.js";
 import { loadSession, session, sessionFailure } from "./lib/session.js";
-import { Access } from "./pages/access.js";
-import { Configuration } from "./pages/configuration.js";
-import { Connector } from "./pages/connector.js";
-import { Connectors } from "./pages/connectors.js";
-import { Events } from "./pages/events.js";
-import { Group } from "./pages/group.js";
-import { Groups } from "./pages/groups.js";
-import { Latency } from "./pages/latency.js";
 import { Login } from "./pages/login.js";
-import { Metadata } from "./pages/metadata.js";
-import { Mirror } from "./pages/mirror.js";
-import { Mirrors } from "./pages/mirrors.js";
-import { Nodes } from "./pages/nodes.js";
 import { Overview } from "./pages/overview.js";
-import { Subject } from "./pages/subject.js";
-import { Subjects } from "./pages/subjects.js";
-import { Topic } from "./pages/topic.js";
-import { Topics } from "./pages/topics.js";
-import { Transactions } from "./pages/transactions.js";
 import { Dialogs } from "./parts/dialog.js";
 import { Header } from "./parts/header.js";
 import { Navigation } from "./parts/navigation.js";
 import { OutageLine } from "./parts/problems.js";
-import { Head } from "./parts/page.js";
-import { FailureMessage, Incomplete, Loading } from "./parts/states.js";
+import { Empty, FailureMessage, Incomplete, Loading } from "./parts/states.js";
 import { withRange } from "./parts/time-range.js";
 
 /** @typedef {import("./lib/data.js").Data<import("./api").Overview>} Summary */
@@ -40,6 +23,8 @@ const SUMMARY = "/overview";
 const COUNTS_MS = 10_000;
 /** Pages whose data does not depend on all nodes. */
 const ALWAYS_COMPLETE = ["access", "configuration", "connector", "connectors", "metadata", "missing", "schema", "schemas"];
+
+const otherPages = signal(/** @type {typeof import("./pages.js") | "loading" | "failed"} */ ("loading"));
 
 export function App() {
   const { value } = session;
@@ -91,47 +76,24 @@ function objectOf(route) {
 
 /** @param {import("./lib/route.js").Route} route @param {Summary} overview */
 function pageOf(route, overview) {
-  switch (route.page) {
-    case "overview":
-      return use(Overview, { data: overview });
-    case "topics":
-      return use(Topics, {});
-    case "topic":
-      return use(Topic, route);
-    case "schemas":
-      return use(Subjects, {});
-    case "schema":
-      return use(Subject, route);
-    case "groups":
-      return use(Groups, {});
-    case "group":
-      return use(Group, route);
-    case "transactions":
-      return use(Transactions, {});
-    case "mirrors":
-      return use(Mirrors, {});
-    case "mirror":
-      return use(Mirror, route);
-    case "connectors":
-      return use(Connectors, {});
-    case "connector":
-      return use(Connector, route);
-    case "nodes":
-      return use(Nodes, {});
-    case "configuration":
-      return use(Configuration, {});
-    case "events":
-      return use(Events, {});
-    case "latency":
-      return use(Latency, {});
-    case "metadata":
-      return use(Metadata, {});
-    case "access":
-      return use(Access, route);
-    case "missing":
-      return use(Head, {
-        title: "Page not found",
-        state: ["No page has this address. ", el("a", { href: "/" }, "Open the overview")],
-      });
-  }
+  return route.page === "overview" ? use(Overview, { data: overview }) : use(OtherPage, { route });
+}
+
+/**
+ * The overview needs a quarter of all modules, so the first view does not wait for the rest.
+ * @param {{ route: import("./lib/route.js").Route }} properties
+ */
+function OtherPage({ route }) {
+  useEffect(() => {
+    import("./pages.js").then(
+      (loaded) => (otherPages.value = loaded),
+      () => (otherPages.value = "failed"),
+    );
+  }, []);
+
+  const pages = otherPages.value;
+  if (pages === "loading") return use(Loading, {});
+  // A browser remembers a failed import until the document is loaded again.
+  if (pages === "failed") return use(Empty, { text: "The node did not send this page.", action: "Try again", run: () => location.reload() });
+  return pages.pageOf(route);
 }

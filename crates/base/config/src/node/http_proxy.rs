@@ -2,6 +2,8 @@
 //!
 //! **Invariant:** it accepts no client that all listeners for clients would reject.
 
+use url::Url;
+
 use super::{
     HttpAddress, Listener, http_address, listener_security::is_authenticated,
     resources::memory_at_most, values::Values,
@@ -59,8 +61,8 @@ pub(super) fn resolve(
 fn origins(values: &mut Values<'_>) -> Vec<String> {
     let origins = values.list(ORIGINS);
     let is_origin = |text: &str| {
-        text.split_once("://")
-            .is_some_and(|(_, host)| !host.is_empty() && !host.contains(['/', '*']))
+        let has_host = Url::parse(text).is_ok_and(|url| url.has_host() && url.path().len() <= 1);
+        has_host && !text.ends_with('/') && !text.contains('*')
     };
     for invalid in origins.iter().filter(|text| *text != "*" && !is_origin(text)) {
         values.reject(

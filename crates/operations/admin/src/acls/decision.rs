@@ -47,7 +47,6 @@ enum Subject {
 
 /// The answer to a [`Question`].
 #[derive(Debug, Serialize, ToSchema)]
-#[cfg_attr(feature = "typescript", derive(ts_rs::TS))]
 pub struct Decision {
     /// Whether the cluster allows the operation.
     pub allowed: bool,

@@ -13,7 +13,6 @@ use crate::{
 
 /// A group with its lag and members.
 #[derive(Debug, Serialize, ToSchema)]
-#[cfg_attr(feature = "typescript", derive(ts_rs::TS))]
 #[schema(as = GroupDescription)]
 pub struct Description {
     /// The group ID.
@@ -48,7 +47,6 @@ pub struct Description {
 
 /// The lag of a group in one topic.
 #[derive(Debug, Serialize, ToSchema)]
-#[cfg_attr(feature = "typescript", derive(ts_rs::TS), ts(rename = "GroupTopic"))]
 #[schema(as = GroupTopic)]
 pub struct TopicLag {
     /// The topic.
@@ -65,7 +63,6 @@ pub struct TopicLag {
 
 /// A member, with the lag in its partitions.
 #[derive(Debug, Default, Serialize, ToSchema)]
-#[cfg_attr(feature = "typescript", derive(ts_rs::TS), ts(rename = "GroupMember"))]
 #[schema(as = GroupMember)]
 pub struct MemberLag {
     /// The member ID.
@@ -100,7 +97,6 @@ pub struct MemberLag {
 
 /// The lag in one partition, with its reader.
 #[derive(Debug, Serialize, ToSchema)]
-#[cfg_attr(feature = "typescript", derive(ts_rs::TS), ts(rename = "GroupPartition"))]
 #[schema(as = GroupPartition)]
 pub struct AssignedLag {
     /// The lag.
@@ -114,7 +110,6 @@ pub struct AssignedLag {
 
 /// Partitions of one topic.
 #[derive(Debug, Serialize, ToSchema)]
-#[cfg_attr(feature = "typescript", derive(ts_rs::TS))]
 pub struct TopicPartitions {
     /// The topic.
     pub topic: String,
@@ -124,7 +119,6 @@ pub struct TopicPartitions {
 
 /// The tasks of a member of a streams group.
 #[derive(Debug, Serialize, ToSchema)]
-#[cfg_attr(feature = "typescript", derive(ts_rs::TS))]
 pub struct MemberTasks {
     /// The instance of the application.
     pub process_id: String,
@@ -138,7 +132,6 @@ pub struct MemberTasks {
 
 /// Tasks with names such as `0_3`: subtopology and partition.
 #[derive(Debug, PartialEq, Eq, Serialize, ToSchema)]
-#[cfg_attr(feature = "typescript", derive(ts_rs::TS))]
 pub struct Tasks {
     /// They process records.
     pub active: Vec<String>,
@@ -150,7 +143,6 @@ pub struct Tasks {
 
 /// The topics of a streams group.
 #[derive(Debug, Serialize, ToSchema)]
-#[cfg_attr(feature = "typescript", derive(ts_rs::TS))]
 pub struct Topology {
     /// The version, which the application defines.
     pub epoch: i32,
@@ -160,7 +152,6 @@ pub struct Topology {
 
 /// A part of a topology, with one task for each partition of its sources.
 #[derive(Debug, Serialize, ToSchema)]
-#[cfg_attr(feature = "typescript", derive(ts_rs::TS))]
 pub struct Subtopology {
     /// The ID.
     pub subtopology: String,

@@ -10,12 +10,12 @@ use crate::sum::Sum;
 
 /// The records of a share group, by their state.
 #[derive(Debug, Default, Serialize, Deserialize, ToSchema)]
-#[cfg_attr(feature = "typescript", derive(ts_rs::TS))]
 pub struct Queue {
     /// The sums of the known values of all partitions; `None` instead of a lower bound of 0.
     pub total: QueueCounts,
     /// The fields of `total` that are lower bounds, because a partition does not know its value.
     #[serde(default)]
+    #[schema(required)]
     pub lower_bounds: Vec<String>,
     /// The partitions with start offsets.
     pub partitions: Vec<QueuePartition>,
@@ -23,7 +23,6 @@ pub struct Queue {
 
 /// Numbers of records. A leader knows them while members read the partition, and for a minute afterwards.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
-#[cfg_attr(feature = "typescript", derive(ts_rs::TS))]
 pub struct QueueCounts {
     /// They wait for a member.
     pub waiting: Option<i64>,
@@ -37,7 +36,6 @@ pub struct QueueCounts {
 
 /// The records of a share group in one partition.
 #[derive(Clone, Debug, Default, Serialize, Deserialize, ToSchema)]
-#[cfg_attr(feature = "typescript", derive(ts_rs::TS))]
 pub struct QueuePartition {
     /// The topic.
     pub topic: String,

@@ -21,7 +21,6 @@ use crate::{
 
 /// A change of a committed offset.
 #[derive(Debug, Serialize, ToSchema)]
-#[cfg_attr(feature = "typescript", derive(ts_rs::TS))]
 pub struct Move {
     /// The topic.
     pub topic: String,

@@ -223,14 +223,14 @@ impl Check<'_> {
     async fn clusters(&mut self) -> Result<bool> {
         let source = self.source;
         let metadata = self.metadata;
-        if let Some(local) = self.local {
-            if local.metadata.cluster_id == metadata.cluster_id {
-                self.error(
-                    "the source is this cluster",
-                    "--from names the cluster to copy; -b or -P the one that receives the copy.",
-                );
-                return Ok(false);
-            }
+        if let Some(local) = self.local
+            && local.metadata.cluster_id == metadata.cluster_id
+        {
+            self.error(
+                "the source is this cluster",
+                "--from names the cluster to copy; -b or -P the one that receives the copy.",
+            );
+            return Ok(false);
         }
 
         let mut unreachable = Vec::new();

@@ -38,7 +38,6 @@ impl State {
 
 /// The reason why a copy has stopped or a promotion waits. Its texts can come from the source.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, ToSchema)]
-#[cfg_attr(feature = "typescript", derive(ts_rs::TS), ts(rename = "MirrorCause"))]
 #[schema(as = MirrorCause)]
 pub struct Cause {
     /// Such as `source_unreachable` or `lag`.

@@ -14,7 +14,6 @@ const OWN_PREFIX: &str = "_kafka_";
 
 /// Rows of the newest files of a table.
 #[derive(Clone, Debug, Serialize, ToSchema)]
-#[cfg_attr(feature = "typescript", derive(ts_rs::TS))]
 pub struct FirstRows {
     /// The columns in which one of these rows has a value. Those of the record's value come first.
     pub columns: Vec<String>,

@@ -36,7 +36,6 @@ const TIMEOUT_DEFAULT: Duration = Duration::from_secs(900);
 
 /// A transaction that is open in a partition.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, ToSchema)]
-#[cfg_attr(feature = "typescript", derive(ts_rs::TS))]
 pub struct HangingTransaction {
     /// The topic.
     pub topic: String,

@@ -22,7 +22,6 @@ const STABLE_END_AGE_MAX: Duration = Duration::from_millis(50);
 
 /// What became of the transaction of a record.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
-#[cfg_attr(feature = "typescript", derive(ts_rs::TS))]
 #[serde(rename_all = "snake_case")]
 pub enum TransactionOutcome {
     /// All consumers receive the record.

@@ -32,7 +32,6 @@ use crate::{
 
 /// The entries of the cluster.
 #[derive(Debug, Serialize, ToSchema)]
-#[cfg_attr(test, derive(ts_rs::TS))]
 pub(crate) struct Acls {
     /// Whether the cluster checks rights.
     enabled: bool,

@@ -40,7 +40,6 @@ pub(crate) struct Intent {
 
 /// The response to a change.
 #[derive(Debug, Default, Serialize, ToSchema)]
-#[cfg_attr(test, derive(ts_rs::TS))]
 pub(crate) struct Done {
     /// Whether the request was only checked.
     dry_run: bool,

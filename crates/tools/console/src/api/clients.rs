@@ -16,7 +16,6 @@ const ROWS_MAX: usize = 50;
 
 /// The clients of all nodes.
 #[derive(Debug, Serialize, ToSchema)]
-#[cfg_attr(test, derive(ts_rs::TS))]
 pub(crate) struct Clients {
     /// Those with the most bytes first, at most 50. A client has a row for each node.
     busiest: Vec<ClientUsage>,

@@ -35,7 +35,6 @@ const DIAGNOSIS_WAIT: Duration = Duration::from_millis(3_500);
 
 /// The connectors of all Connect clusters.
 #[derive(Debug, Serialize, ToSchema)]
-#[cfg_attr(test, derive(ts_rs::TS))]
 pub(crate) struct Connectors {
     /// The time of this response, by the clock that has set `read_ms`.
     time_ms: i64,
@@ -47,7 +46,6 @@ pub(crate) struct Connectors {
 
 /// How current the connectors of a cluster are.
 #[derive(Debug, Serialize, ToSchema)]
-#[cfg_attr(test, derive(ts_rs::TS))]
 pub(crate) struct ConnectClusterState {
     name: String,
     /// The time of their states; null before the first response.
@@ -59,7 +57,6 @@ pub(crate) struct ConnectClusterState {
 
 /// The connectors that write or read a topic.
 #[derive(Debug, Default, Serialize, ToSchema)]
-#[cfg_attr(test, derive(ts_rs::TS))]
 pub(crate) struct TopicConnectors {
     connectors: Vec<ConnectorSummary>,
     unchecked: Unchecked,

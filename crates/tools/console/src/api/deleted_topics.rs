@@ -20,7 +20,6 @@ const ROWS_MAX: usize = 1_000;
 
 /// The deleted topics that the user may describe, the newest first.
 #[derive(Debug, Serialize, ToSchema)]
-#[cfg_attr(test, derive(ts_rs::TS))]
 pub(crate) struct DeletedTopics {
     /// At most 1,000.
     rows: Vec<DeletedTopic>,

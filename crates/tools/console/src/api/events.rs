@@ -40,7 +40,6 @@ impl Selection {
 
 /// The origin of the events that a user gets.
 #[derive(Debug, Serialize, ToSchema)]
-#[cfg_attr(test, derive(ts_rs::TS))]
 pub(crate) struct EventOrigin {
     /// Otherwise they are only the changes that the console has observed while the user had it open.
     is_event_log: bool,

@@ -56,7 +56,6 @@ enum Sort {
 
 /// A group in the list.
 #[derive(Debug, Serialize, ToSchema)]
-#[cfg_attr(test, derive(ts_rs::TS))]
 pub(crate) struct GroupRow {
     group: String,
     /// `classic`, `consumer`, `share` or `streams`.
@@ -74,7 +73,6 @@ pub(crate) struct GroupRow {
 
 /// A group with its members and partitions.
 #[derive(Debug, Serialize, ToSchema)]
-#[cfg_attr(test, derive(ts_rs::TS))]
 pub(crate) struct GroupDetail {
     #[serde(flatten)]
     description: Description,
@@ -310,7 +308,6 @@ struct Seek {
 
 /// The effect of a change of offsets.
 #[derive(Debug, Serialize, ToSchema)]
-#[cfg_attr(test, derive(ts_rs::TS))]
 pub(crate) struct Moves {
     moves: Vec<Move>,
     #[serde(flatten)]

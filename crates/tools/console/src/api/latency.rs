@@ -14,7 +14,6 @@ use crate::{failure::Result, own_node};
 
 /// The measured requests with their diagnosis.
 #[derive(Debug, Serialize, ToSchema)]
-#[cfg_attr(test, derive(ts_rs::TS))]
 pub(crate) struct LatencyDetail {
     #[serde(flatten)]
     latency: Latency,

@@ -28,7 +28,6 @@ pub(crate) struct ListQuery<S: Default + ToSchema> {
 
 /// A part of a list.
 #[derive(Debug, Serialize, PartialEq, ToSchema)]
-#[cfg_attr(test, derive(ts_rs::TS))]
 pub(crate) struct Page<T> {
     /// The number of rows without filters.
     pub total: usize,

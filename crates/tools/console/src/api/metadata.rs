@@ -22,7 +22,6 @@ use crate::{
 
 /// The metadata quorum.
 #[derive(Debug, Serialize, ToSchema)]
-#[cfg_attr(test, derive(ts_rs::TS))]
 pub(crate) struct Quorum {
     leader: Option<i32>,
     epoch: i32,
@@ -34,7 +33,6 @@ pub(crate) struct Quorum {
 
 /// A node that has the metadata log.
 #[derive(Debug, Serialize, ToSchema)]
-#[cfg_attr(test, derive(ts_rs::TS))]
 pub(crate) struct QuorumMember {
     node: i32,
     role: MetadataRole,
@@ -49,7 +47,6 @@ pub(crate) struct QuorumMember {
 
 /// An entry of the metadata log, without secrets.
 #[derive(Debug, Serialize, ToSchema)]
-#[cfg_attr(test, derive(ts_rs::TS))]
 pub struct MetadataEntry {
     /// The offset.
     pub offset: i64,

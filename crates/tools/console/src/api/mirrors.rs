@@ -13,7 +13,6 @@ use crate::{failure::Result, mirrors};
 
 /// The mirrors of the cluster, ordered by name.
 #[derive(Debug, Serialize, ToSchema)]
-#[cfg_attr(test, derive(ts_rs::TS))]
 pub(crate) struct Mirrors {
     rows: Vec<MirrorRow>,
     /// The reason why the cluster cannot have any.
@@ -22,7 +21,6 @@ pub(crate) struct Mirrors {
 
 /// A mirror. Its state is `copying`, `paused`, `stopping` or `promoted`; `fault` is the first cause that needs an operator.
 #[derive(Debug, Serialize, ToSchema)]
-#[cfg_attr(test, derive(ts_rs::TS))]
 pub(crate) struct MirrorRow {
     mirror: String,
     bootstrap: Vec<String>,
@@ -39,7 +37,6 @@ pub(crate) struct MirrorRow {
 
 /// A mirror with its causes and settings, without its credentials.
 #[derive(Debug, Serialize, ToSchema)]
-#[cfg_attr(test, derive(ts_rs::TS))]
 pub(crate) struct MirrorDetail {
     summary: MirrorRow,
     causes: Vec<Cause>,
@@ -63,7 +60,6 @@ pub(crate) struct MirrorDetail {
 
 /// The losses of the topics that failed over. `lost_records` is the last known lag, which `unknown_partitions` lack.
 #[derive(Debug, Serialize, ToSchema)]
-#[cfg_attr(test, derive(ts_rs::TS))]
 pub(crate) struct MirrorFailover {
     topics: usize,
     lost_records: Option<i64>,
@@ -74,7 +70,6 @@ pub(crate) struct MirrorFailover {
 
 /// The current obstacles to a promotion. Only the promotion itself watches for writes and compares records.
 #[derive(Debug, Serialize, ToSchema)]
-#[cfg_attr(test, derive(ts_rs::TS))]
 pub(crate) struct MirrorCutover {
     obstacles: Vec<Cause>,
 }

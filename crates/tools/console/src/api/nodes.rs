@@ -20,7 +20,6 @@ use crate::{
 
 /// A node.
 #[derive(Debug, Serialize, ToSchema)]
-#[cfg_attr(test, derive(ts_rs::TS))]
 pub(crate) struct NodeRow {
     node: i32,
     /// The address for clients; `null` for nodes without one.
@@ -81,7 +80,6 @@ async fn list(Extension(view): Caller) -> Result<Json<Vec<NodeRow>>> {
 
 /// The effect of draining a node.
 #[derive(Debug, Serialize, ToSchema)]
-#[cfg_attr(test, derive(ts_rs::TS))]
 pub(crate) struct Drain {
     /// The partitions that move.
     partitions: usize,

@@ -150,6 +150,9 @@ fn operations(document: &mut OpenApi) -> impl Iterator<Item = (&mut Operation, b
 }
 
 #[cfg(test)]
+mod typescript;
+
+#[cfg(test)]
 mod tests {
     use std::{collections::BTreeSet, sync::Arc};
 
@@ -162,13 +165,16 @@ mod tests {
 
     use crate::{api, session::tests::sessions};
 
-    #[tokio::test]
-    async fn the_description_is_consistent() {
+    pub(super) async fn description() -> Value {
         let request = Request::get("/api/v1/openapi.json").body(Body::empty()).unwrap();
         let Ok(response) = api::router(Arc::new(sessions())).call(request).await;
         let body = to_bytes(response.into_body(), usize::MAX).await.unwrap();
-        let document: Value = serde_json::from_slice(&body).unwrap();
+        serde_json::from_slice(&body).unwrap()
+    }
 
+    #[tokio::test]
+    async fn the_description_is_consistent() {
+        let document = description().await;
         for rest in document.to_string().split("\"$ref\":\"#").skip(1) {
             let (target, _) = rest.split_once('"').unwrap();
             assert!(document.pointer(target).is_some(), "{target} is missing");

@@ -22,7 +22,6 @@ const SNAPSHOT_TIMEOUT: Duration = Duration::from_secs(1);
 
 /// The state of the cluster.
 #[derive(Debug, Serialize, ToSchema)]
-#[cfg_attr(test, derive(ts_rs::TS))]
 pub(crate) struct Overview {
     /// The reason why values on the pages are missing.
     incomplete: Option<String>,

@@ -56,7 +56,6 @@ const OUTCOMES_TIMEOUT: Duration = Duration::from_secs(5);
 
 /// The result of a search.
 #[derive(Debug, Serialize, ToSchema)]
-#[cfg_attr(test, derive(ts_rs::TS))]
 pub(crate) struct Records {
     rows: Vec<RecordRow>,
     /// The number of offsets that are searched.
@@ -73,7 +72,6 @@ pub(crate) struct Records {
 
 /// A record.
 #[derive(Debug, Serialize, ToSchema)]
-#[cfg_attr(test, derive(ts_rs::TS))]
 pub(crate) struct RecordRow {
     partition: i32,
     offset: i64,
@@ -90,7 +88,6 @@ pub(crate) struct RecordRow {
 
 /// A header of a record.
 #[derive(Debug, Serialize, ToSchema)]
-#[cfg_attr(test, derive(ts_rs::TS))]
 pub(crate) struct Header {
     key: Content,
     value: Option<Content>,
@@ -98,7 +95,6 @@ pub(crate) struct Header {
 
 /// Bytes of a record: text if they are UTF-8, otherwise Base64.
 #[derive(Debug, Serialize, PartialEq, ToSchema)]
-#[cfg_attr(test, derive(ts_rs::TS))]
 pub(crate) struct Content {
     text: Option<String>,
     base64: Option<String>,

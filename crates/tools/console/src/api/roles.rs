@@ -28,7 +28,6 @@ const MEMBER_WORDS: [&str; 4] = ["member", "user", "group", "principal"];
 
 /// The roles of the cluster.
 #[derive(Debug, Serialize, ToSchema)]
-#[cfg_attr(test, derive(ts_rs::TS))]
 pub(crate) struct Roles {
     /// Whether the cluster checks rights, and its version has roles.
     enabled: bool,

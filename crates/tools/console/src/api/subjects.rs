@@ -25,7 +25,6 @@ use crate::failure::{ApiError, Result};
 
 /// A subject with its latest version. The other fields are null if all versions are soft-deleted.
 #[derive(Debug, Serialize, ToSchema)]
-#[cfg_attr(test, derive(ts_rs::TS))]
 pub(crate) struct SubjectRow {
     subject: String,
     version: Option<i32>,
@@ -35,7 +34,6 @@ pub(crate) struct SubjectRow {
 
 /// A subject with one of its versions.
 #[derive(Debug, Serialize, ToSchema)]
-#[cfg_attr(test, derive(ts_rs::TS))]
 pub(crate) struct SubjectDetail {
     subject: String,
     versions: Vec<i32>,
@@ -54,7 +52,6 @@ pub(crate) struct SubjectDetail {
 
 /// A version of another subject that a schema imports under a name.
 #[derive(Debug, Deserialize, Serialize, ToSchema)]
-#[cfg_attr(test, derive(ts_rs::TS))]
 pub(crate) struct SchemaReference {
     name: String,
     subject: String,
@@ -63,7 +60,6 @@ pub(crate) struct SchemaReference {
 
 /// Two versions. `backward` has the reasons why the new one cannot read the old one, `forward` the opposite.
 #[derive(Debug, Serialize, ToSchema)]
-#[cfg_attr(test, derive(ts_rs::TS))]
 pub(crate) struct SchemaComparison {
     lines: Vec<SchemaLine>,
     backward: Vec<Incompatibility>,
@@ -73,7 +69,6 @@ pub(crate) struct SchemaComparison {
 
 /// A line of a comparison, with its numbers in the versions that have it.
 #[derive(Debug, Serialize, ToSchema)]
-#[cfg_attr(test, derive(ts_rs::TS))]
 pub(crate) struct SchemaLine {
     old: Option<usize>,
     new: Option<usize>,
@@ -82,7 +77,6 @@ pub(crate) struct SchemaLine {
 
 /// A reason why one schema cannot read the records of another. The path is empty for the whole schema.
 #[derive(Debug, Serialize, ToSchema)]
-#[cfg_attr(test, derive(ts_rs::TS))]
 pub(crate) struct Incompatibility {
     path: String,
     reason: String,

@@ -22,7 +22,6 @@ use crate::{failure::Result, prefix, rights::client_with};
 
 /// The table with the name of a topic. It is null if there is none.
 #[derive(Debug, Default, Serialize, ToSchema)]
-#[cfg_attr(test, derive(ts_rs::TS))]
 pub(crate) struct TopicTable {
     table: Option<TableStatus>,
     /// The reason why the topic cannot have one.
@@ -38,7 +37,6 @@ pub(crate) struct TopicTable {
 
 /// The settings with which `duckdb`, `pyiceberg`, `spark`, `trino`, `clickhouse` or `polars` finds the tables.
 #[derive(Debug, Serialize, ToSchema)]
-#[cfg_attr(test, derive(ts_rs::TS))]
 pub(crate) struct TableReader {
     reader: String,
     settings: String,

@@ -56,7 +56,6 @@ enum Sort {
 
 /// A topic in the list.
 #[derive(Debug, Serialize, ToSchema)]
-#[cfg_attr(test, derive(ts_rs::TS))]
 pub(crate) struct TopicRow {
     topic: String,
     partitions: usize,
@@ -88,7 +87,6 @@ pub(crate) struct TopicRow {
 
 /// A topic with its partitions.
 #[derive(Debug, Serialize, ToSchema)]
-#[cfg_attr(test, derive(ts_rs::TS))]
 pub(crate) struct TopicDetail {
     topic: String,
     id: String,
@@ -118,7 +116,6 @@ pub(crate) struct TopicDetail {
 
 /// A partition of a topic.
 #[derive(Debug, Serialize, ToSchema)]
-#[cfg_attr(test, derive(ts_rs::TS))]
 pub(crate) struct PartitionRow {
     partition: i32,
     leader: Option<i32>,
@@ -132,7 +129,6 @@ pub(crate) struct PartitionRow {
 
 /// The lag of a group in a topic.
 #[derive(Debug, Serialize, ToSchema)]
-#[cfg_attr(test, derive(ts_rs::TS))]
 pub(crate) struct GroupLag {
     group: String,
     lag: Option<i64>,
@@ -143,7 +139,6 @@ pub(crate) struct GroupLag {
 
 /// The use of the object store by a topic. It is null without a tier, and if the user cannot describe the cluster.
 #[derive(Debug, Serialize, ToSchema)]
-#[cfg_attr(test, derive(ts_rs::TS))]
 pub(crate) struct TopicTier {
     tier: Option<Usage>,
     unchecked: Unchecked,

@@ -24,7 +24,6 @@ const ROWS_MAX: usize = 1_000;
 
 /// The transactions for which consumers with `read_committed` wait.
 #[derive(Debug, Serialize, ToSchema)]
-#[cfg_attr(test, derive(ts_rs::TS))]
 pub(crate) struct Transactions {
     /// The oldest first.
     open: Vec<Transaction>,

@@ -10,7 +10,7 @@ import { Dialog, openDialog } from "../parts/dialog.js";
 import { Consequences, useDryRun } from "../parts/dry-run.js";
 import { Field, TextArea } from "../parts/field.js";
 
-/** @typedef {{ role: import("../api").AccessRole, saved: () => void }} Properties */
+/** @typedef {{ role: import("../api").Page_AccessRole["rows"][number], saved: () => void }} Properties */
 
 const MEMBERS = {
   label: "Members, one in each line",

@@ -5,7 +5,7 @@ use std::sync::Arc;
 use axum::{
     body::Body,
     extract::{Path, State},
-    http::{HeaderMap, StatusCode, header::HOST},
+    http::{HeaderMap, StatusCode, Uri, header::HOST, uri::Authority},
     response::Response,
 };
 use chronik_security::acl::Operation;
@@ -118,7 +118,9 @@ fn base_url(own_url: &str, headers: &HeaderMap) -> String {
         let text = headers.get(name)?.to_str().ok()?;
         text.split(',').next().map(str::trim).filter(|first| !first.is_empty())
     };
-    let (own_scheme, own_host) = own_url.split_once("://").unwrap_or(("http", own_url));
+    let own: Uri = own_url.parse().unwrap_or_default();
+    let own_scheme = own.scheme_str().unwrap_or("http");
+    let own_host = own.authority().map_or(own_url, Authority::as_str);
 
     let scheme = first("x-forwarded-proto").unwrap_or(own_scheme);
     let host = first("x-forwarded-host").or_else(|| first(HOST.as_str())).unwrap_or(own_host);

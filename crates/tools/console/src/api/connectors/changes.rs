@@ -47,7 +47,6 @@ pub(super) struct ActionOptions {
 
 /// The response to a change of a connector.
 #[derive(Debug, Serialize, ToSchema)]
-#[cfg_attr(test, derive(ts_rs::TS))]
 pub(crate) struct ConnectorChange {
     #[serde(flatten)]
     done: Done,

@@ -24,7 +24,6 @@ use crate::{
 
 /// A topic whose state is `copying`, `stopping` or `promoted`. After a failover, its lag is what it has lost.
 #[derive(Debug, Serialize, ToSchema)]
-#[cfg_attr(test, derive(ts_rs::TS))]
 pub(crate) struct MirrorTopicRow {
     topic: String,
     state: String,
@@ -40,7 +39,6 @@ pub(crate) struct MirrorTopicRow {
 
 /// The mirror that makes a topic read-only. It is null after the promotion, and if the user cannot list mirrors.
 #[derive(Debug, Serialize, ToSchema)]
-#[cfg_attr(test, derive(ts_rs::TS))]
 pub(crate) struct TopicMirror {
     mirror: Option<String>,
     unchecked: Unchecked,

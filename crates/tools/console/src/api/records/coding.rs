@@ -19,7 +19,6 @@ pub(super) const LIST_TIMEOUT: Duration = Duration::from_secs(5);
 
 /// A key or value that seems to have a schema ID: its JSON, or the reason why it is not decoded.
 #[derive(Debug, Serialize, PartialEq, ToSchema)]
-#[cfg_attr(test, derive(ts_rs::TS))]
 pub(crate) struct Decoding {
     id: String,
     format: Option<String>,
@@ -30,7 +29,6 @@ pub(crate) struct Decoding {
 
 /// A key or value in the format that the request names: its text, or the reason why it has none.
 #[derive(Debug, Serialize, PartialEq, ToSchema)]
-#[cfg_attr(test, derive(ts_rs::TS))]
 pub(crate) struct Formatted {
     format: String,
     text: Option<String>,

@@ -88,7 +88,6 @@ enum Input {
 
 /// The result of a load.
 #[derive(Debug, Serialize, ToSchema)]
-#[cfg_attr(test, derive(ts_rs::TS))]
 pub(crate) struct Loaded {
     records: usize,
     /// The first values, shortened.

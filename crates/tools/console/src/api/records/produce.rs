@@ -100,7 +100,6 @@ impl From<NewHeader> for RecordHeader {
 
 /// The position of a new record.
 #[derive(Debug, Serialize, ToSchema)]
-#[cfg_attr(test, derive(ts_rs::TS))]
 pub(crate) struct Produced {
     partition: i32,
     offset: Option<i64>,

@@ -37,7 +37,6 @@ struct ReplayedRecord {
 
 /// The result of a replay.
 #[derive(Debug, Serialize, ToSchema)]
-#[cfg_attr(test, derive(ts_rs::TS))]
 pub(crate) struct Replayed {
     records: usize,
     /// The topics that have got them.

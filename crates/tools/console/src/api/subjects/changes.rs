@@ -19,7 +19,6 @@ use crate::{
 
 /// The result of a check. `version` is the version of the subject that already has the schema.
 #[derive(Debug, Serialize, ToSchema)]
-#[cfg_attr(test, derive(ts_rs::TS))]
 pub(crate) struct SchemaCheck {
     is_compatible: bool,
     version: Option<i32>,
@@ -28,7 +27,6 @@ pub(crate) struct SchemaCheck {
 
 /// The ID of a registered schema.
 #[derive(Debug, Serialize, ToSchema)]
-#[cfg_attr(test, derive(ts_rs::TS))]
 pub(crate) struct RegisteredSchema {
     /// -1 in a dry run.
     id: i32,

@@ -13,7 +13,7 @@ import { Empty, whenLoaded } from "../../parts/states.js";
 import { table } from "../../parts/table.js";
 import { Name } from "../../parts/text.js";
 
-/** @typedef {import("../../api").AccessRole} Role */
+/** @typedef {import("../../api").Page_AccessRole["rows"][number]} Role */
 
 const REFRESH_MS = 10_000;
 const ROWS_MAX = 500;
