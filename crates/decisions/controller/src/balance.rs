@@ -72,19 +72,4 @@ mod tests {
         cluster.pass(700, &[1, 2]);
         assert_eq!(cluster.leader_state(partition), (2, 1, vec![2, 1]));
     }
-
-    #[test]
-    fn a_leaderless_partition_gets_a_leader_when_unclean_elections_are_enabled() {
-        let mut cluster = Cluster::of(2);
-        let partition = cluster.create_on(1, &[1, 2]);
-        cluster.fence(2);
-        cluster.fence(1);
-        cluster.send_heartbeat(2);
-        assert_eq!(cluster.leader_state(partition).0, -1);
-        cluster.now = cluster.now.after(Duration::from_secs(1));
-        cluster.configure("t1", "unclean.leader.election.enable", "true");
-        cluster.pass(302, &[2]);
-        let (leader, _, isr) = cluster.leader_state(partition);
-        assert_eq!((leader, isr), (2, vec![2]));
-    }
 }

@@ -23,7 +23,7 @@ const SIZES: Sizes = Sizes { object_bytes: 1_000, block_bytes: 100, list_len: 3 
 const TP: TopicPartition = TopicPartition { topic_id: TopicId(Uuid([1; 16])), partition: 0 };
 const CLUSTER: Uuid = Uuid([7; 16]);
 
-/// An object with one record.
+/// An object with one record, in format 1, because the golden files have its checksum.
 fn object(offset: i64, time: i64, earlier: Vec<TierObject>) -> (TierObject, Trailer, Bytes) {
     let mut batch = BatchBuilder::new().base_offset(Offset(offset));
     batch.append(Timestamp(time), None, Some(b"value"), &[]).unwrap();
@@ -33,7 +33,12 @@ fn object(offset: i64, time: i64, earlier: Vec<TierObject>) -> (TierObject, Trai
         TierObject { cluster_id: CLUSTER.into(), random: offset as u64, ..Default::default() };
     let aborted = vec![Aborted { producer_id: 5, first: offset, last: offset + 9 }];
     let (object, trailer, chunks) = builder.finish(named, aborted, earlier, Vec::new());
-    (object, trailer, chunks.concat().into())
+
+    // Without an open transaction, only the last byte of an object shows its format.
+    let mut bytes = chunks.concat();
+    *bytes.last_mut().unwrap() = 1;
+    let trailer_crc = chronik_types::crc32c(&bytes[object.trailer_position as usize..]);
+    (TierObject { trailer_crc, ..object }, trailer, bytes.into())
 }
 
 fn image(changes: impl IntoIterator<Item = Change>) -> MetadataImage {
@@ -59,14 +64,8 @@ fn catalog(number: u64, random: u64) -> TierCatalog {
 
 #[test]
 fn an_object_of_format_1_is_read_and_each_damaged_byte_is_detected() {
-    // Without an open transaction, only the last byte of an object shows its format.
-    let in_format_1 = |(object, trailer, bytes): (TierObject, Trailer, Bytes)| {
-        let bytes = Bytes::from([&bytes[..bytes.len() - 1], &[1]].concat());
-        let trailer_crc = chronik_types::crc32c(&bytes[object.trailer_position as usize..]);
-        (TierObject { trailer_crc, ..object }, trailer, bytes)
-    };
-    let (earlier, ..) = in_format_1(object(7, 2, Vec::new()));
-    let (object, trailer, bytes) = in_format_1(object(8, 3, vec![earlier]));
+    let (earlier, ..) = object(7, 2, Vec::new());
+    let (object, trailer, bytes) = object(8, 3, vec![earlier]);
     assert_eq!(trailer.aborted.len(), 1);
     chronik_golden::check("tier/object-1", "object", &bytes);
     let read = |bytes: Bytes| {

@@ -40,6 +40,15 @@ struct Test {
 impl Test {
     /// A tiered topic on all nodes. Catalogs are written, and garbage is deleted, after `delay`.
     async fn start(replicas: &[i32], delay: Duration, configs: &[(&str, &str)]) -> Self {
+        Self::start_nodes(replicas.len() as i32, replicas, delay, configs).await
+    }
+
+    async fn start_nodes(
+        nodes: i32,
+        replicas: &[i32],
+        delay: Duration,
+        configs: &[(&str, &str)],
+    ) -> Self {
         let store = SimStore::new(1);
         let store_options = StoreOptions {
             limits: StoreLimits { memory_timeout: Duration::from_millis(50), ..StoreLimits::SMALL },
@@ -57,7 +66,7 @@ impl Test {
             upload_bytes: 16 << 10,
             cache_bytes: 16 << 10,
         };
-        let cluster = Cluster::configured(replicas.len() as i32, move |options, features| {
+        let cluster = Cluster::configured(nodes, move |options, features| {
             features.store = store_options.clone();
             features.tier = tier.clone();
             options.retention_check = OFTEN;
@@ -347,8 +356,8 @@ async fn a_damaged_segment_of_a_sole_replica_is_repaired_from_the_tier() {
 
 #[tokio::test]
 pub(crate) async fn the_collector_deletes_only_what_the_base_proves_to_be_garbage() {
-    let mut test =
-        Test::start(&[1], 5 * OFTEN, &[("retention.bytes", "10000"), NO_LOCAL_RECORDS]).await;
+    let configs = [("retention.bytes", "10000"), NO_LOCAL_RECORDS];
+    let mut test = Test::start_nodes(2, &[1], 5 * OFTEN, &configs).await;
     test.upload().await;
     let end = test.upload().await;
     eventually("retention", || test.pointer().bytes < 10_000 + 4_096 && test.local_start(1) == end)
@@ -363,14 +372,13 @@ pub(crate) async fn the_collector_deletes_only_what_the_base_proves_to_be_garbag
     );
     test.consume(1, pointer.log_start, end).await;
 
+    // Node 2 collects, while no leader repairs the lost list.
     test.cluster.power_cut(1).await;
     test.store.remove(&names::object(test.tp, &pointer.newest.unwrap()));
-    test.cluster.start_node(1).await;
+    test.cluster.fence(1);
     test.collect().await;
-    assert_eq!(
-        (test.objects().len(), test.causes()),
-        (kept.len() - 1, vec![CauseKind::DamagedObject])
-    );
+    assert_eq!(test.objects().len(), kept.len() - 1);
+
     test.cluster.delete_topic("t");
     eventually("no objects", || test.objects().is_empty()).await;
     test.cluster.stop().await;

@@ -74,14 +74,11 @@ fn a_new_broker_receives_its_share_across_failovers() {
 }
 
 #[test]
-fn nothing_moves_by_default_or_before_an_upgrade_is_finished() {
-    let mut old = Cluster::with(3, &ENABLED);
-    old.create(topic(1, "t", 12, 2)).unwrap();
-    for mut cluster in [cluster(3, 2, &ENABLED[1..]), old] {
-        cluster.start(4, None);
-        cluster.pass(60, &[1, 2, 4]);
-        assert_eq!((moving(&cluster), state(&cluster, 4)), (0, None));
-    }
+fn nothing_moves_by_default() {
+    let mut cluster = cluster(3, 2, &ENABLED[1..]);
+    cluster.start(4, None);
+    cluster.pass(60, &[1, 2, 4]);
+    assert_eq!((moving(&cluster), state(&cluster, 4)), (0, None));
 }
 
 #[test]

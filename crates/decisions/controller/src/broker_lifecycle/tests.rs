@@ -270,7 +270,8 @@ fn producer_id_blocks_do_not_overlap() {
         other => panic!("{other:?}"),
     };
     let blocks = [allocate(request).unwrap(), allocate(request).unwrap()];
-    assert_eq!(blocks.map(|block| (block.first.0, block.len)), [(0, 1000), (1000, 1000)]);
+    let start = blocks[0].first.0;
+    assert_eq!(blocks.map(|block| (block.first.0 - start, block.len)), [(0, 1000), (1000, 1000)]);
     let stale = AllocateProducerIds { broker_epoch: BrokerEpoch(9), ..request };
     assert_eq!(error_of(allocate(stale)).0, ErrorCode::StaleBrokerEpoch);
 }

@@ -86,13 +86,13 @@ async fn the_server_rejects_mismatches() {
 #[tokio::test]
 async fn the_client_rejects_mismatches() {
     for (hello, found, code) in mismatches() {
-        let result = client_result(hello, server_hello(found, 1)).await;
+        let result = client_result(hello, server_hello(found, VERSIONS.max)).await;
         assert!(
             matches!(&result, Err(HandshakeError::Rejected(rejection)) if rejection.code == code),
             "{result:?}"
         );
     }
-    client_result(hello(2, 1, ConnectionPurpose::Calls), server_hello(identity(1), 1))
+    client_result(hello(2, 1, ConnectionPurpose::Calls), server_hello(identity(1), VERSIONS.max))
         .await
         .unwrap();
 }

@@ -100,8 +100,8 @@ fn page_cache_is_used_when_direct_open_is_refused() {
     assert_eq!(test.writer.files.begun, 2);
     assert_eq!(
         test.disk.calls(DiskCallKind::Open) - opened,
-        4,
-        "to create, to fill and to write the file, and for the end mark: direct I/O is not retried"
+        7,
+        "to create and to fill the file, for four writes at once, and for the end mark: direct I/O is not retried"
     );
     assert_eq!(recovered_records(&mut test, log), 2);
 }

@@ -134,7 +134,7 @@ mod tests {
 
     #[test]
     fn features_with_minimum_level_0_are_omitted_for_old_clients() {
-        assert_eq!(supported(3).len(), 1);
+        assert_eq!(supported(3).len(), 2);
         assert_eq!(supported(4).len(), FEATURES.len());
     }
 }

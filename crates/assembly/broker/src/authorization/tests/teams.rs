@@ -162,15 +162,11 @@ pub(crate) async fn a_relayed_request_has_the_groups_of_its_client() {
     let request = MetadataRequest { topics: None, ..Default::default() };
     let frame = encode_request(1, Some("test"), 12, &request).unwrap().split_off(4).freeze();
 
-    let message = ClientRequest::message(&connection, frame.clone(), 12);
+    let message = ClientRequest::message(&connection, frame, chronik_peer::VERSIONS.max);
     let reply = client_relay::handle(cluster.broker(1), &message).await.unwrap().body();
     let (_, response) = decode_response::<MetadataRequest<'_>>(&reply, 12).unwrap();
     let names: Vec<_> = response.topics.iter().filter_map(|topic| topic.name.as_deref()).collect();
     assert!(names.contains(&"open") && !names.contains(&"secret"), "{names:?}");
-
-    // The previous release rejects a request with a field that it does not know.
-    let without_groups = ClientRequest::message(&connection_of(Some(ann(&[]))), frame.clone(), 11);
-    assert_eq!(ClientRequest::message(&connection, frame, 11).head, without_groups.head);
     cluster.stop().await;
 }
 

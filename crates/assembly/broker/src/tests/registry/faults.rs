@@ -2,6 +2,7 @@
 
 use std::path::PathBuf;
 
+use chronik_controller::{ElectLeaders, ElectionType};
 use chronik_types::{BrokerId, Offset};
 
 use super::validation::{VALUES, framed, values};
@@ -83,6 +84,9 @@ async fn after_an_unclean_election_all_nodes_have_the_log_of_the_new_leader() {
     cluster.power_cut(1).await;
     cluster.fence(1);
     cluster.start_node(2).await;
+    let election =
+        ElectLeaders { election: ElectionType::Unclean, partitions: None, best: Vec::new() };
+    cluster.controller.handle(Change::ElectLeaders(election));
     register(cluster.broker(2), "new", 3).await;
     let node = cluster.broker(3);
     assert_eq!(get(node, "/subjects/new/versions").await, json!([1]));
