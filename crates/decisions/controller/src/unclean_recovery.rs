@@ -32,7 +32,7 @@ pub struct LogExtent {
     pub last_epoch: LeaderEpoch,
     /// The last epochs with their first offsets, in ascending order.
     pub epoch_starts: Vec<(LeaderEpoch, Offset)>,
-    /// The records below this offset are known to be committed. Releases before 0.14.0 report 0.
+    /// The records below this offset are known to be committed.
     pub high_watermark: Offset,
 }
 

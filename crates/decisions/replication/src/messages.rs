@@ -147,7 +147,7 @@ pub struct PartitionSubscribe {
     pub subscription: SubscriptionId,
     /// The position of the follower's log.
     pub log: LogPosition,
-    /// The high watermark of the follower. Releases before 0.13.0 send 0.
+    /// The high watermark of the follower.
     pub high_watermark: Offset,
 }
 

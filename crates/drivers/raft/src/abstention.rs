@@ -309,7 +309,7 @@ impl MetadataNode {
         status.abstaining.sort();
 
         voters.extend(named.voters.iter().filter(|voter| **voter != self.node_id));
-        // Releases before 0.11.0 name no voters.
+        // Until a response names the voters, this node can be one of them.
         let is_voter = named.voters.is_empty() || named.voters.contains(&self.node_id);
         let has_only_other = voters.len() == 1 && intact == 1;
         status.is_one_of_two = has_only_other && is_voter;

@@ -107,7 +107,7 @@ pub enum Report {
     Whole(Vec<Problem>),
     /// Only the problems of the topics that the user may describe, because the user may not describe the cluster.
     OfOwnTopics(Vec<Problem>),
-    /// The cluster has no list: it is Apache Kafka, or all its nodes have an older version.
+    /// The cluster has no list, because it is Apache Kafka.
     Missing,
 }
 

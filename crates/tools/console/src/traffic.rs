@@ -22,7 +22,7 @@ pub(crate) struct Traffic {
     pub bytes_in: Option<f64>,
     pub bytes_out: Option<f64>,
     pub produce_p99_ms: Option<f64>,
-    /// Active brokers without a report: they do not respond, or have an older version.
+    /// Active brokers that did not respond.
     pub missing: Vec<i32>,
 }
 

@@ -1,4 +1,4 @@
-//! Requests to the proxy of the node that has a consumer instance, or the session of a queue from before an upgrade.
+//! Requests to the proxy of the node that has a consumer instance.
 //!
 //! ```text
 //!  client ─► this node ─► stream with the caller ─► other node ─► its routes

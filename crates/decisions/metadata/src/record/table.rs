@@ -52,7 +52,7 @@ pub struct TablePointer {
     /// The time at which one of these two last increased.
     #[prost(int64, tag = "15")]
     pub gap_ms: i64,
-    /// The time at which a field last got a further column for another type.
+    /// Without use. Releases up to 0.14.0 have stored the time at which a field last got a further column.
     #[prost(int64, tag = "16")]
     pub conflict_ms: i64,
 }

@@ -46,10 +46,7 @@ fn plain_json_gets_a_column_for_each_field_and_type() {
         r#"value="[1]""#,
         "value__double=7.0",
     ];
-    assert_eq!(
-        (table.texts(), table.state().columns.conflicts()),
-        (rows.map(str::to_owned).to_vec(), 2)
-    );
+    assert_eq!(table.texts(), rows);
 }
 
 #[test]

@@ -72,7 +72,7 @@ struct MirrorReport {
     /// Absent while the lag does not decrease.
     #[prost(sint64, optional, tag = "4")]
     remaining_ms: Option<i64>,
-    /// Apart from the causes, because an older node takes each cause that it does not know for a fault.
+    /// Apart from the causes, because they are no faults.
     #[prost(message, repeated, tag = "5")]
     notices: Vec<ReportedCause>,
     /// The groups that are in use here, among those of `listed_shards`.

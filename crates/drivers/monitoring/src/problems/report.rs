@@ -31,7 +31,7 @@ pub struct NodeReport {
     /// The starts of the problems in its list, so that all nodes show the earliest one.
     #[prost(message, repeated, tag = "9")]
     pub starts: Vec<Start>,
-    /// The time of day of the node. Releases before 0.12.0 do not send it.
+    /// The time of day of the node.
     #[prost(sint64, optional, tag = "10")]
     pub time_ms: Option<i64>,
 }

@@ -37,7 +37,7 @@ export function Overview({ data }) {
       use(Incomplete, { text: cluster.incomplete }),
       el("div", { class: "figures" }, figuresOf(cluster)),
       cluster.unmeasured_nodes.map((node) =>
-        el("p", { key: node, class: "quiet" }, `Traffic and latency exclude node ${node}: it does not respond, or has an older version.`),
+        el("p", { key: node, class: "quiet" }, `Traffic and latency exclude node ${node}: it does not respond.`),
       ),
       cluster.topics === 0
         ? cluster.nodes > 0 && use(FirstRecord, { topic: null })

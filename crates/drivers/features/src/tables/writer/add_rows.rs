@@ -169,10 +169,6 @@ impl Work {
         let pointer = &mut draft.namer.pointer;
         pointer.error_rows += encoded.error_rows;
         record_gap(pointer, lost_offsets, divergences, tables.now_ms());
-        if draft.state.columns.conflicts() > old_columns.conflicts() {
-            // A writer of release 0.11.0 reports by this time.
-            pointer.conflict_ms = tables.now_ms();
-        }
 
         let positions: Vec<_> = positions.into_values().map(position::to_commit).collect();
         let has_new_files = !changes.added.is_empty() || !changes.removed.is_empty();

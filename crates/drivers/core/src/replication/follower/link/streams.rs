@@ -31,7 +31,7 @@ pub(super) struct Stream {
 pub(super) struct Streams {
     pub live: Stream,
     pub catch_up: Stream,
-    /// `None` if this broker has no route through a store, or the leader is of an earlier release.
+    /// `None` if this broker has no route through a store.
     pub store: Option<Stream>,
 }
 
