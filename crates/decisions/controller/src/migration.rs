@@ -51,6 +51,15 @@ pub enum MigrationRefusal {
         /// The stored level.
         level: i16,
     },
+    /// The statement names another release, or none.
+    #[error(
+        "the data of this cluster needs a migration, but {STOPPED_KEY} is {stated:?}. If all nodes are stopped, set \
+         {STOPPED_KEY}={VERSION}. See docs/upgrading.md#older-releases"
+    )]
+    OtherVersion {
+        /// The value of the key.
+        stated: String,
+    },
     /// Entries without an effect would get one.
     #[error(
         "with this upgrade, stored ACLs that matched no client begin to grant access ({count} in all): {named}. Either delete \
@@ -78,10 +87,12 @@ pub fn check_migration(
     let Some(level) = outdated_level(image) else { return Ok(()) };
 
     let nodes = members.max(image.brokers().count()).max(options.configured_voters().len());
-    let stated = options.static_config.get(STOPPED_KEY);
-    let is_stopped = nodes <= 1 || stated.is_some_and(|version| version.trim() == VERSION);
-    if !is_stopped {
-        return Err(MigrationRefusal::NotStopped { level });
+    if nodes > 1 {
+        let stated = options.static_config.get(STOPPED_KEY);
+        let stated = stated.ok_or(MigrationRefusal::NotStopped { level })?;
+        if stated.trim() != VERSION {
+            return Err(MigrationRefusal::OtherVersion { stated: stated.clone() });
+        }
     }
 
     let grants: Vec<Acl> = image.acls().iter().filter(|acl| begins_to_grant(acl, level)).collect();

@@ -52,6 +52,13 @@ pub enum RegistrationError {
     /// The controller rejected the registration for this reason.
     #[error("the controller rejected the registration of this broker: {0}")]
     Rejected(String),
+    /// This release does not support a level of the cluster.
+    #[error(
+        "the controller rejected the registration of this broker: {0} If the level is lower, run `chronik cluster \
+         finish-upgrade` with the release of the other nodes. If it is higher, install their release on this node. See \
+         docs/upgrading.md"
+    )]
+    UnsupportedLevel(String),
     /// This node is stopping.
     #[error("this node is stopping")]
     Stopped,
@@ -173,6 +180,11 @@ impl Lifecycle {
                 Ok(Response::RegisterBroker(Err(error))) if is_retriable(&error) => {
                     progress.log(&error.to_string());
                     tokio::time::sleep(RETRY_BACKOFF).await;
+                }
+                Ok(Response::RegisterBroker(Err(error)))
+                    if error.code == ErrorCode::UnsupportedVersion =>
+                {
+                    return Err(RegistrationError::UnsupportedLevel(error.to_string()));
                 }
                 Ok(Response::RegisterBroker(Err(error))) => {
                     return Err(RegistrationError::Rejected(error.to_string()));

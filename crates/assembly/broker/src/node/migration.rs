@@ -44,8 +44,12 @@ pub(super) async fn check(
     log_dirs.retain(|dir| disk.exists(dir));
     let storage_options = chronik_log::Options::new(log_dirs, journal);
     let (storage, ..) = Volume::open_stepped(env.clone(), storage_options)?;
-    let quorum =
-        StoredQuorum::read(env, storage, &snapshot_dir(options), &journal_dir, &[]).await?;
+    let snapshot_dir = snapshot_dir(options);
+    let quorum = StoredQuorum::read(env, storage.clone(), &snapshot_dir, &journal_dir, &[]).await;
 
+    // This unlocks the directories for the start. A journal that is not stepped writes nothing.
+    storage.shutdown();
+
+    let quorum = quorum?;
     Ok(check_migration(&options.controller(), quorum.image(), quorum.members().len())?)
 }

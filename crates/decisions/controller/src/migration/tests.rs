@@ -42,7 +42,8 @@ fn several_nodes_need_the_statement_for_this_version() {
     let cluster = at_level(12, &[]);
     let refused = Err(MigrationRefusal::NotStopped { level: 12 });
     assert_eq!(check(&cluster, 2, &[]), refused);
-    assert_eq!(check(&cluster, 2, &[(STOPPED_KEY, PREVIOUS_VERSION)]), refused);
+    let other = MigrationRefusal::OtherVersion { stated: PREVIOUS_VERSION.to_owned() };
+    assert_eq!(check(&cluster, 2, &[(STOPPED_KEY, PREVIOUS_VERSION)]), Err(other));
     assert_eq!(check(&cluster, 1, &[("controller.quorum.voters", "1@a:1,2@b:1")]), refused);
     assert_eq!(check(&cluster, 2, &[STOPPED]), Ok(()));
     assert_eq!(level_after_migration(cluster, 2), Some(12));
