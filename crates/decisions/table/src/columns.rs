@@ -239,6 +239,30 @@ impl Columns {
     pub fn describe(&self) -> Vec<(String, String)> {
         self.top().into_iter().map(|column| (column.name, column.kind.text())).collect()
     }
+}
+
+impl From<Vec<Field>> for Fields {
+    fn from(all: Vec<Field>) -> Self {
+        let names = all
+            .iter()
+            .enumerate()
+            .flat_map(|(index, field)| field.names.iter().map(move |name| (name.clone(), index)));
+        let other = all.iter().position(|field| field.names.is_empty());
+        Self { by_name: names.collect(), other, all }
+    }
+}
+
+impl From<Fields> for Vec<Field> {
+    fn from(fields: Fields) -> Self {
+        fields.all
+    }
+}
+
+impl Fields {
+    /// The columns that a file can have.
+    pub fn columns(&self) -> impl Iterator<Item = &Column> {
+        self.all.iter().flat_map(|field| &field.columns).filter(|column| column.kind.has_leaves())
+    }
 
     /// The column for a value, which is added or widened if necessary; `None` at a limit. `next` is the probable field.
     pub fn column_for(
