@@ -46,8 +46,6 @@ pub(crate) fn run_round(options: &Options, update: &mut MetadataUpdate) -> bool 
 
 #[cfg(test)]
 mod tests {
-    use std::time::Duration;
-
     use crate::testing::Cluster;
 
     #[test]
