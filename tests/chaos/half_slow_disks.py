@@ -16,7 +16,7 @@ from harness.half_faults import HalfDeadCluster
 from harness.paths import TESTS
 from harness.process import WITH_PARENT
 
-LIBRARY_SOURCE = TESTS / "harness/slow_sync.c"
+LIBRARY_SOURCE = TESTS / "support/harness/slow_sync.c"
 DELAY_FILE = "sync_delay"
 SLOW_SYNC_US = 300_000
 DEADLINE_S = 90

@@ -25,7 +25,7 @@ RECORDS = 3
 def connect(cluster: ReleaseCluster) -> None:
     """Lets `saturate` delay the syncs of the nodes. Takes effect when they start."""
     library = cluster.folder / "slow_sync.so"
-    command(["cc", "-shared", "-fPIC", "-o", library, TESTS / "harness/slow_sync.c"])
+    command(["cc", "-shared", "-fPIC", "-o", library, TESTS / "support/harness/slow_sync.c"])
 
     delay_file = cluster.folder / DELAY_FILE
     delay_file.write_bytes(bytes(4))

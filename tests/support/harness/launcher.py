@@ -69,7 +69,7 @@ def run_pytest(suite: Path, arguments: Sequence[str]) -> int:
     os.chdir(suite)
     folder = Path(tempfile.mkdtemp(prefix=f"chronik-{suite.name}-"))
     common = [
-        f"--config-file={TESTS / 'harness/pytest.ini'}",
+        f"--config-file={TESTS / 'support/harness/pytest.ini'}",
         f"--rootdir={suite}",
         f"--confcutdir={suite}",
         f"--basetemp={folder}",

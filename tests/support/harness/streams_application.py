@@ -22,7 +22,7 @@ TOO_EARLY = 3
 
 
 def install():
-    programs.compile_java("streams", [TESTS / "harness/Streams.java"])
+    programs.compile_java("streams", [TESTS / "support/harness/Streams.java"])
 
 
 class Application:
