@@ -34,6 +34,8 @@ def check_refused(node: ReleaseNode, *texts: str) -> None:
     expect(f"texts that are missing in\n{node.tail()}", [text for text in texts if text not in node.log()], [])
     after = digests(node)
     expect("changed files", sorted(path for path in before | after if before.get(path) != after.get(path)), [])
+    # Later checks take each error in the log for damage.
+    node.log_path.write_text("")
 
 
 def crash(cluster: ReleaseCluster) -> None:
