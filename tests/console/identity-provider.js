@@ -13,7 +13,7 @@ export const CLIENT_ID = "console";
  */
 export async function startIdentityProvider(user, seconds = 600) {
   const child = spawn("python3", ["-B", "-m", "harness.identity_provider", user, String(seconds)], {
-    cwd: new URL("..", import.meta.url),
+    cwd: new URL("../support", import.meta.url),
     stdio: ["pipe", "pipe", "inherit"],
   });
   const ended = once(child, "exit");

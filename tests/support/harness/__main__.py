@@ -1,4 +1,4 @@
-"""Installation of clients for shell scripts. In the folder `tests`: `python3 -m harness python java`."""
+"""Installation of clients for shell scripts. In the folder `tests/support`: `python3 -m harness python java`."""
 
 import argparse
 import sys
