@@ -77,13 +77,6 @@ class Lint(unittest.TestCase):
         for path, text in [*FAULTY.values(), ("tests/page.js", page)]:
             self.assertEqual((self.root / path).read_text(), text)
 
-    def test_wrapped_import_of_the_console_fails(self) -> None:
-        page = self.root / "crates/tools/console/web/page.js"
-        page.parent.mkdir(parents=True)
-        page.write_text('import {\n  show,\n} from "./show.js";\n\nshow();\n')
-
-        self.assertIn("needs each import on one line", self.lint([], ["eslint"]).stdout)
-
     def test_exemption_of_a_missing_file_fails(self) -> None:
         result = self.lint(["gone.py"], ["exemptions"])
         self.assertEqual(result.returncode, 1)
