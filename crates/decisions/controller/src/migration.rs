@@ -42,10 +42,10 @@ const NAMED_ACLS_MAX: usize = 100;
 pub enum MigrationRefusal {
     /// The operator has not stated that all nodes were stopped. An unreachable node looks like a stopped one.
     #[error(
-        "the data of this cluster has {RECORD_VERSION} {level}, but a rolling upgrade to {VERSION} needs \
-         {PREVIOUS_LEVEL}, the finished upgrade to {PREVIOUS_VERSION}. Either upgrade through each release, and finish \
-         each upgrade; or stop all nodes, and start them with {STOPPED_KEY}={VERSION}. See \
-         docs/upgrading.md#older-releases"
+        "the data of this node has {RECORD_VERSION} {level}, but a rolling upgrade to {VERSION} needs \
+         {PREVIOUS_LEVEL}, the finished upgrade to {PREVIOUS_VERSION}. If only this node has missed that finish, start \
+         it once with {PREVIOUS_VERSION}. Otherwise upgrade through each release, and finish each upgrade; or stop all \
+         nodes, and start them with {STOPPED_KEY}={VERSION}. See docs/upgrading.md#older-releases"
     )]
     NotStopped {
         /// The stored level.
