@@ -69,6 +69,12 @@ impl Listing {
             return true;
         }
 
+        // The address of the store is fixed while a broker runs. So a store that had a catalog is
+        // away, and this one can be its empty mount point.
+        if self.has_read {
+            return false;
+        }
+
         // A store without a catalog of this cluster is not the one that has its objects. So only a
         // cluster without objects may begin to use it.
         image.pointers().all(|pointer| pointer.newest.is_none())

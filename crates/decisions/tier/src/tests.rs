@@ -313,8 +313,16 @@ fn a_broker_owns_the_store_while_it_lists_and_has_read_an_own_catalog_and_knows_
         listing.update(&image, listed, now);
         (listing.is_owner(&image), listing.may_write(&image))
     };
-    assert_eq!([owns(vec![own]), owns(vec![])], [(true, true), (false, true)]);
+    assert_eq!([owns(vec![own]), owns(vec![])], [(true, true), (false, false)]);
     assert_eq!([owns(vec![own, catalog(2, 9)]), owns(vec![own])], [(false, false); 2]);
+}
+
+#[test]
+fn a_cluster_without_objects_adopts_an_empty_store_after_a_start() {
+    let image = image([Change::TierCatalog(catalog(1, 1))]);
+    let mut listing = Listing::default();
+    listing.update(&image, Vec::new(), Monotonic::default());
+    assert!(listing.may_write(&image));
 }
 
 #[test]
